@@ -19,17 +19,17 @@ use anyhow::{Context, Result};
 const USAGE: &str = "usage: cargo xtask tidy | operations | models BOTOCORE_DATA [--check]";
 
 fn main() -> Result<ExitCode> {
-    let asked: Vec<String> = env::args().skip(1).collect();
+    let requested: Vec<String> = env::args().skip(1).collect();
     // Read Cargo's variable at run time: the program may have been built for another checkout.
     let own = env::var_os("CARGO_MANIFEST_DIR").context("run it as `cargo xtask`")?;
     let root = Path::new(&own)
         .parent()
         .context("xtask is a folder of the workspace")?;
-    let asked: Vec<&str> = asked.iter().map(String::as_str).collect();
-    match asked[..] {
+    let requested: Vec<&str> = requested.iter().map(String::as_str).collect();
+    match requested[..] {
         ["tidy"] => tidy::run(root),
         ["models", data] | ["models", data, "--check"] => {
-            models::write(root, Path::new(data), asked.len() == 3).map(|()| ExitCode::SUCCESS)
+            models::write(root, Path::new(data), requested.len() == 3).map(|()| ExitCode::SUCCESS)
         }
         ["operations"] => operations::write(root).map(|()| ExitCode::SUCCESS),
         _ => {

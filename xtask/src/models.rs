@@ -84,7 +84,7 @@ fn generate(choices: &Choices, data: &Path) -> Result<String> {
                 .find(|model| model["operations"][name].is_object())
                 .with_context(|| format!("no operation {name}"))?;
             let input = shape(model, &model["operations"][name]["input"]);
-            let mut shown = Vec::new();
+            let mut displayed = Vec::new();
             let mut hidden = Vec::new();
             for (member, reference) in input["members"].as_object().into_iter().flatten() {
                 types
@@ -94,13 +94,18 @@ fn generate(choices: &Choices, data: &Path) -> Result<String> {
                 let is_hidden = effect.starts_with("Data")
                     || choices.hidden.contains(member)
                     || is_sensitive(model, reference);
-                if is_hidden { &mut hidden } else { &mut shown }.push(member.as_str());
+                if is_hidden {
+                    &mut hidden
+                } else {
+                    &mut displayed
+                }
+                .push(member.as_str());
             }
-            shown.sort_unstable();
+            displayed.sort_unstable();
             hidden.sort_unstable();
             code += &wrapped(&format!(
                 "{name}: {effect} [{}] [{}];",
-                shown.join(" "),
+                displayed.join(" "),
                 hidden.join(" ")
             ));
         }

@@ -151,11 +151,11 @@ impl Client {
             if let Some(rate) = arguments.rate {
                 tokio::time::sleep_until(started + Duration::from_secs(next) / rate.get()).await;
             }
-            let asked = Instant::now();
+            let sent_at = Instant::now();
             let over = if arguments.fill {
                 next >= arguments.items
             } else {
-                asked >= end
+                sent_at >= end
             };
             if over {
                 return Ok((micros, failed));
@@ -172,9 +172,9 @@ impl Client {
                 arguments.op
             };
             let good = self.ask(op, arguments, item).await?;
-            if asked >= begin || arguments.fill {
+            if sent_at >= begin || arguments.fill {
                 if good {
-                    micros.push(u32::try_from(asked.elapsed().as_micros()).unwrap_or(u32::MAX));
+                    micros.push(u32::try_from(sent_at.elapsed().as_micros()).unwrap_or(u32::MAX));
                 } else {
                     failed += 1;
                 }

@@ -19,7 +19,7 @@ use quorate_region::EngineIssuer;
 use quorate_volume::SegmentHost;
 
 use crate::engines::{HostEngines, follow_engines};
-use crate::node::Own;
+use crate::node::NodeContext;
 use crate::older_disk::needs_stamps;
 use crate::threads::Threads;
 
@@ -27,7 +27,7 @@ use crate::threads::Threads;
 pub(crate) struct AgentParts<'a> {
     pub(crate) folder: &'a Path,
     pub(crate) config: &'a Config,
-    pub(crate) own: &'a Own,
+    pub(crate) own: &'a NodeContext,
     pub(crate) catalog: &'a Catalog,
     pub(crate) lease: &'a Lease,
     pub(crate) archive: Option<&'a Archive>,
@@ -169,7 +169,7 @@ pub(crate) fn aurora_agent(
     config: &Config,
     rds: &Arc<quorate_rds::agent::AgentHost>,
     segments: &Arc<SegmentHost>,
-    own: &Own,
+    own: &NodeContext,
     archive: Option<Archive>,
 ) -> Arc<quorate_aurora::agent::AuroraHost> {
     let agent = quorate_aurora::agent::AuroraConfig {
@@ -225,7 +225,7 @@ fn login_check(parts: &AgentParts<'_>) -> quorate_wire::sigv4::token::LoginCheck
     crate::access::gate(vec![(region, parts.catalog.clone())], parts.config).login_check()
 }
 
-fn issuer(own: &Own) -> anyhow::Result<EngineIssuer> {
+fn issuer(own: &NodeContext) -> anyhow::Result<EngineIssuer> {
     own.identity
         .engine_issuer()
         .context("a node's identity signs its engines' certificates")

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 
-use quorate_gateway::front_door::DoorTls;
+use quorate_gateway::front_door::ListenerTls;
 use quorate_installation::config::Config;
 use quorate_installation::reach::GatewayRegion;
 use quorate_installation::tls::CertificateFiles;
@@ -21,15 +21,15 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// Installs the operator's certificate, and then each usable change of its files.
 pub(crate) fn follow_files(
     files: CertificateFiles,
-    door: DoorTls,
+    listener: ListenerTls,
     stop: &CancellationToken,
 ) -> anyhow::Result<()> {
-    let mut in_use = files.install(&door, None)?;
+    let mut in_use = files.install(&listener, None)?;
     tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
         let mut last_error = String::new();
         loop {
             tokio::time::sleep(READ_EVERY).await;
-            match files.install(&door, Some(&in_use)) {
+            match files.install(&listener, Some(&in_use)) {
                 Ok(read) => (in_use, last_error) = (read, String::new()),
                 Err(error) if format!("{error:#}") == last_error => {}
                 Err(error) => {
@@ -47,12 +47,17 @@ pub(crate) fn follow_files(
 pub(crate) fn follow_regions(
     config: &Config,
     regions: &[GatewayRegion],
-    door: &DoorTls,
+    listener: &ListenerTls,
     stop: &CancellationToken,
 ) {
     if config.tls_certificate.is_none() {
         let every = Duration::from_millis(config.tls_renew_every_ms);
-        let renewing = renew(regions.to_vec(), config.api_names(), door.clone(), every);
+        let renewing = renew(
+            regions.to_vec(),
+            config.api_names(),
+            listener.clone(),
+            every,
+        );
         tokio::spawn(stop.clone().run_until_cancelled_owned(renewing));
     }
 }
@@ -61,7 +66,7 @@ pub(crate) fn follow_regions(
 pub(crate) async fn renew(
     regions: Vec<GatewayRegion>,
     names: Vec<String>,
-    door: DoorTls,
+    listener: ListenerTls,
     every: Duration,
 ) {
     let mut patience = PATIENCE;
@@ -69,7 +74,7 @@ pub(crate) async fn renew(
         let began = Instant::now();
         let mut signers = &regions[..1];
         let mut has_warned = false;
-        while let Err(error) = fetch(signers, &names, &door).await {
+        while let Err(error) = fetch(signers, &names, &listener).await {
             if began.elapsed() > patience && !has_warned {
                 tracing::warn!(%error, "no node of the first region signs a certificate for the API");
                 (signers, has_warned) = (&regions, true);
@@ -83,12 +88,16 @@ pub(crate) async fn renew(
     }
 }
 
-async fn fetch(regions: &[GatewayRegion], names: &[String], door: &DoorTls) -> anyhow::Result<()> {
+async fn fetch(
+    regions: &[GatewayRegion],
+    names: &[String],
+    listener: &ListenerTls,
+) -> anyhow::Result<()> {
     let mut last = anyhow::anyhow!("there is no node");
     for region in regions {
         for node in region.identity.map.voters() {
             match api_certificate::ask(&region.caller, node, names).await {
-                Ok(issued) => return Ok(door.install(&issued.chain_pem, &issued.key_pem)?),
+                Ok(issued) => return Ok(listener.install(&issued.chain_pem, &issued.key_pem)?),
                 Err(error) => last = error.into(),
             }
         }

@@ -35,7 +35,7 @@ pub(crate) use host::{ConsoleArgs, DoctorArgs, GreetArgs, WaitArgs};
 pub(crate) use link::{LinkCommand, LinkEnds};
 pub(crate) use prove::ProveArgs;
 pub(crate) use recovery::{BackupsArgs, RestoreArgs};
-pub(crate) use region::{OfficeOptions, ProcessOption, RegionArgs, RegionCommand};
+pub(crate) use region::{AdminOptions, ProcessOption, RegionArgs, RegionCommand};
 pub(crate) use serve::{GatewayArgs, HostArgs, NodeArgs, Publish, UpArgs};
 pub(crate) use top::TopArgs;
 

@@ -20,7 +20,7 @@ use quorate_installation::region_setup::make_own_folder;
 use quorate_journal::{damage_in, note_damage, scrub};
 use quorate_views::status::region_status;
 
-use crate::node::Own;
+use crate::node::NodeContext;
 
 const SET_ASIDE: &str = ".damaged-";
 const SUBJECT: &str = "damage";
@@ -28,7 +28,7 @@ const SUBJECT: &str = "damage";
 const FIRST_SCRUB_AFTER: Duration = Duration::from_secs(600);
 const POLL_EVERY: Duration = Duration::from_secs(3);
 /// Consecutive polls that must find the region healthy. A restarted node is alive some seconds before it votes again.
-const WHOLE_POLLS_MIN: u32 = 3;
+const HEALTHY_POLLS_MIN: u32 = 3;
 /// Timeout of the scrub that looks for corruption after one of the node's logs has failed.
 const LAST_SCRUB_MAX: Duration = Duration::from_secs(120);
 
@@ -161,7 +161,7 @@ pub(crate) async fn report_set_aside(node: PathBuf, lease: Lease) {
 /// Scrubs the node's stores from time to time. Returns the damage once the node should restart, to set that copy aside.
 pub(crate) async fn watch(
     node: &Path,
-    own: &Own,
+    own: &NodeContext,
     lease: &Lease,
     config: &Config,
 ) -> std::io::Result<String> {
@@ -182,11 +182,11 @@ pub(crate) async fn watch(
     }
 }
 
-async fn await_turn(own: &Own) {
+async fn await_turn(own: &NodeContext) {
     let remote = Remote::follow(voters(&own.identity.map), own.caller.clone());
     let surveyor = Surveyor::new(remote.catalog(), own.caller.clone());
     let mut polls = 0;
-    while polls < WHOLE_POLLS_MIN {
+    while polls < HEALTHY_POLLS_MIN {
         tokio::time::sleep(POLL_EVERY).await;
         polls = if is_turn(&own.info.id, &remote, &surveyor).await {
             polls + 1

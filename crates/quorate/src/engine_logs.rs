@@ -37,10 +37,10 @@ impl NodeLogs for EngineLogs {
             let known = self.catalog.view().read::<NodeRecord>(node.as_str());
             let known = known.map_err(|e| e.to_string())?;
             let address = known.ok_or("it is not registered")?.record.address;
-            let asked = self
+            let requested = self
                 .caller
                 .call(node, address, LOGS_METHOD, &question, TIMEOUT);
-            asked.await.map_err(|e| e.to_string())
+            requested.await.map_err(|e| e.to_string())
         })
     }
 }

@@ -310,13 +310,13 @@ pub(crate) async fn follow_engines(
         let added = now.clone();
         let polled =
             blocking(move || anyhow::Ok((looking.databases(&added)?, looking.caches(&added)?)));
-        let told = async {
+        let reported = async {
             let (its_databases, its_caches) = polled.await?;
             databases.take_installs(its_databases).await?;
             caches.take_installs(its_caches).await?;
             anyhow::Ok(())
         };
-        match told.await {
+        match reported.await {
             Ok(()) => {
                 tracing::info!(added = now.len(), "the engines of this host have changed");
                 engines.known = now;
@@ -326,8 +326,8 @@ pub(crate) async fn follow_engines(
     }
 }
 
-async fn blocking<T: Send + 'static>(poll: impl FnOnce() -> T + Send + 'static) -> T {
-    let polled = tokio::task::spawn_blocking(poll).await;
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    let polled = tokio::task::spawn_blocking(work).await;
     polled.expect("looking at engines does not panic")
 }
 

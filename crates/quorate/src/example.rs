@@ -30,7 +30,7 @@ const POLL_EVERY: Duration = Duration::from_millis(50);
 
 /// Creates the example's resources, and returns a summary. Their engines start afterwards.
 pub(crate) async fn fill(api: &ApiClient) -> String {
-    let asked = [
+    let requested = [
         (INSTANCE, "RDS: Multi-AZ PostgreSQL", instance(api).await),
         (CLUSTER, "Aurora: a writer and a reader", cluster(api).await),
         (TABLE, "DynamoDB: a table with items", table(api).await),
@@ -46,7 +46,7 @@ pub(crate) async fn fill(api: &ApiClient) -> String {
         ),
     ];
     let mut lines = vec![format!("Examples in {}:", api.region)];
-    lines.extend(asked.map(|(name, what, made)| match made {
+    lines.extend(requested.map(|(name, what, made)| match made {
         Ok(()) => format!("  {name:<18} {what}"),
         Err(why) => format!("  {name:<18} was not created: {}", why.root_cause()),
     }));

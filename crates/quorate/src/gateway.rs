@@ -16,7 +16,7 @@ use quorate_dynamodb::routing::{PartitionCalls, Routes};
 use quorate_dynamodb::throttle::Limits;
 use quorate_elasticache::api::{ElastiCacheRegion, ElastiCacheService};
 use quorate_gateway::forward::Forwarder;
-use quorate_gateway::front_door::{Backends, DoorTls, FrontDoor, FrontDoorConfig, Switch};
+use quorate_gateway::front_door::{Backends, FrontDoor, FrontDoorConfig, ListenerTls, Switch};
 use quorate_gateway::names::{self, NamesConfig};
 use quorate_gateway::relay::{CancelHandler, Relay, RelayConfig};
 use quorate_installation::config::Config;
@@ -164,19 +164,19 @@ async fn answer_for_names(
 }
 
 /// The API's listening port. Requests wait until the gateway's services are attached to it.
-pub(crate) struct Door {
+pub(crate) struct ApiListener {
     pub(crate) switch: Arc<Switch>,
     api: SocketAddr,
     relay_files_max: usize,
-    tls: DoorTls,
+    tls: ListenerTls,
 }
 
-impl Door {
+impl ApiListener {
     /// Starts listening on the API's port. The task ends after `stop`, when the requests under way are answered.
     pub(crate) async fn open(
         config: &Config,
         stop: &CancellationToken,
-    ) -> anyhow::Result<(Door, JoinHandle<()>)> {
+    ) -> anyhow::Result<(ApiListener, JoinHandle<()>)> {
         let defaults = FrontDoorConfig::default();
         let switch = Arc::new(Switch::default());
         let max = ConnectionsMax::find(defaults.connections_max)?;
@@ -202,13 +202,13 @@ impl Door {
         if let Some(files) = offer.files {
             certificates::follow_files(files, front_door.tls(), stop)?;
         }
-        let door = Door {
+        let listener = ApiListener {
             tls: front_door.tls(),
             switch,
             api: front_door.local_addr()?,
             relay_files_max: max.relay_files,
         };
-        Ok((door, tokio::spawn(front_door.run(stop.clone()))))
+        Ok((listener, tokio::spawn(front_door.run(stop.clone()))))
     }
 
     /// The API's address, with `host` in place of a wildcard address.
@@ -226,7 +226,7 @@ impl Door {
 fn follow(
     region: &GatewayRegion,
     relay: &Relay,
-    door: &Door,
+    listener: &ApiListener,
     config: &Config,
     stop: &CancellationToken,
 ) {
@@ -235,8 +235,8 @@ fn follow(
         catalog.view().clone(),
         region.caller.directory().clone(),
     ));
-    tokio::spawn(resume::answer_knocks(
-        relay.knocks(),
+    tokio::spawn(resume::resume_on_connect(
+        relay.wakeups(),
         region.name().clone(),
         catalog.clone(),
     ));
@@ -244,7 +244,7 @@ fn follow(
     tokio::spawn(gateways::register(
         catalog,
         region.identity.role.clone(),
-        door.api_at(config.endpoint_address),
+        listener.api_at(config.endpoint_address),
         config.tls_offer(),
     ));
     tokio::spawn(
@@ -276,16 +276,16 @@ impl Gateway {
     pub(crate) async fn start(
         layout: &Layout,
         config: &Config,
-        door: &Door,
+        listener: &ApiListener,
         regions: &[GatewayRegion],
         stop: &CancellationToken,
     ) -> anyhow::Result<Gateway> {
         let forwarder = Arc::new(config.forwarder()?);
-        let relay = start_relay(config, regions, door.relay_files_max, stop)?;
+        let relay = start_relay(config, regions, listener.relay_files_max, stop)?;
         let ports: Arc<dyn EndpointPorts> = Arc::new(relay.clone());
         let running = Running {
             pid: std::process::id(),
-            api: door.api_at(Ipv4Addr::LOCALHOST.into()),
+            api: listener.api_at(Ipv4Addr::LOCALHOST.into()),
             regions: regions.iter().map(|r| r.name().clone()).collect(),
             dns: answer_for_names(layout, config, &relay, stop).await,
             direct_connections: relay.is_direct(),
@@ -294,7 +294,7 @@ impl Gateway {
             tls: config.tls_offer(),
             receivers: Receivers::of(config),
         };
-        certificates::follow_regions(config, regions, &door.tls, stop);
+        certificates::follow_regions(config, regions, &listener.tls, stop);
         let mut services = Services::default();
         for region in regions {
             services.add(region, config, &ports, &forwarder);
@@ -338,7 +338,7 @@ impl Gateway {
         crate::proxies::start(&histories, &clients, config, &gate, &relay, stop)?;
         regions
             .iter()
-            .for_each(|region| follow(region, &relay, door, config, stop));
+            .for_each(|region| follow(region, &relay, listener, config, stop));
         let console = ConsoleConfig {
             site: Arc::new(LiveSite::new(layout, config, regions, metrics.clone())),
             services: crate::console::with_query_service(&services, directory),

@@ -62,7 +62,7 @@ pub(crate) async fn find(
                 // PostgreSQL has only one log, so label it with the node's name alone.
                 let name = |name: &str| name.trim_end_matches(" postgres").to_owned();
                 let its = engine_logs(node, &folder);
-                logs.extend(its.map(|(told, path)| (name(&told), path)));
+                logs.extend(its.map(|(reported, path)| (name(&reported), path)));
             }
         }
     }

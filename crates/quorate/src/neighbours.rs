@@ -1,7 +1,7 @@
 //! A node's RPC handlers for linked regions: databases, backups and permissions.
 
 use quorate_control::Links;
-use quorate_rds::regions::Reception;
+use quorate_rds::regions::CrossRegionHandlers;
 use quorate_region::EngineIssuer;
 use quorate_region::transport::Router;
 
@@ -9,7 +9,7 @@ use crate::agents::AgentParts;
 
 pub(crate) fn route(parts: &AgentParts<'_>, issuer: EngineIssuer, router: &mut Router) {
     let links = Links::new(parts.catalog.view().clone());
-    let reception = Reception {
+    let reception = CrossRegionHandlers {
         catalog: parts.catalog.clone(),
         archive: parts.archive.cloned(),
         move_cluster_manifest: quorate_aurora::agent::move_manifest,

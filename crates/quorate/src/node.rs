@@ -14,7 +14,7 @@ use quorate_cipher::Cipher;
 use quorate_consensus::{GroupConfig, Voter};
 use quorate_control::{
     Catalog, HealthCheck, Lease, Links, NodeRecord, Remote, Replica, Txn, View, follow_directory,
-    keep_time, tell_clocks, watch_deaths,
+    keep_time, serve_clocks, watch_deaths,
 };
 use quorate_dynamodb::host::{HeatLimits, HostConfig, PartitionHost};
 use quorate_installation::config::Config;
@@ -26,7 +26,7 @@ use quorate_rds::regions::Envoy;
 use quorate_recovery::{CatalogArchiver, RegionKeys, encrypt_old_backups, scrub_archive};
 use quorate_region::transport::{Caller, Router, RpcServer};
 use quorate_region::{Identity, NodeInfo, PeerRole};
-use quorate_views::doctor::tell_time;
+use quorate_views::doctor::serve_time;
 use quorate_views::metrics::report_disk;
 use quorate_volume::SegmentHost;
 use quorate_volume::store::Options;
@@ -47,7 +47,7 @@ pub(crate) const GENERATION_KEY: &str = "generation";
 const RETRY: Duration = Duration::from_millis(100);
 
 /// This node's identity, address, encryption keys and RPC client.
-pub(crate) struct Own {
+pub(crate) struct NodeContext {
     pub(crate) identity: Identity,
     pub(crate) info: NodeInfo,
     voters: Vec<Voter>,
@@ -57,7 +57,7 @@ pub(crate) struct Own {
     pub(crate) caller: Arc<Caller>,
 }
 
-impl Own {
+impl NodeContext {
     /// The AWS account and region that this node's resources belong to.
     pub(crate) fn owner(&self, config: &Config) -> ResourceOwner {
         ResourceOwner {
@@ -66,7 +66,7 @@ impl Own {
         }
     }
 
-    fn load(folder: &Path, config: &Config) -> anyhow::Result<Own> {
+    fn load(folder: &Path, config: &Config) -> anyhow::Result<NodeContext> {
         let identity = Identity::load(&folder.join("identity"))
             .context("a node needs its identity: join with a token from `quorate region token`")?;
         let PeerRole::Node(id) = &identity.role else {
@@ -80,7 +80,7 @@ impl Own {
         let data_key = RootKeys::of(config)?.data_key_of(folder)?;
         let caller = Arc::new(Caller::new(&identity)?);
         keep_directory(&caller, folder)?;
-        Ok(Own {
+        Ok(NodeContext {
             cipher: Cipher::new(data_key.clone()),
             data_key,
             voters: voters(&identity.map),
@@ -184,7 +184,7 @@ pub(crate) async fn run(
     config: Config,
     stop: NodeStop,
 ) -> anyhow::Result<()> {
-    let own = Own::load(&folder, &config)?;
+    let own = NodeContext::load(&folder, &config)?;
     let server = RpcServer::bind(own.info.address, &own.identity)
         .await?
         .with_directory(own.caller.directory().clone());
@@ -268,7 +268,7 @@ pub(crate) async fn run(
     bail!("this node's {why}")
 }
 
-async fn shut_down(mut tasks: JoinSet<()>, replica: Option<&Arc<Replica>>, own: &Own) {
+async fn shut_down(mut tasks: JoinSet<()>, replica: Option<&Arc<Replica>>, own: &NodeContext) {
     tracing::info!(node = %own.info.id, "node stops");
     tasks.shutdown().await;
     if let Some(replica) = replica {
@@ -307,8 +307,8 @@ fn spawn_upkeep(
         ..
     } = *parts;
     quorate_control::stay(router);
-    tell_time(router);
-    tell_clocks(router);
+    serve_time(router);
+    serve_clocks(router);
     quorate_region::api_certificate::route(own.identity.clone(), router);
 
     let mut tasks = JoinSet::new();
@@ -408,7 +408,7 @@ fn decide(
 }
 
 /// Renews the node's session for as long as it is polled.
-fn keep_session(own: &Own, lease: Lease, view: View) -> impl Future<Output = ()> + use<> {
+fn keep_session(own: &NodeContext, lease: Lease, view: View) -> impl Future<Output = ()> + use<> {
     let id = own.info.id.clone();
     let voters = own.voters.clone();
     let caller = own.caller.clone();

@@ -11,14 +11,14 @@ use quorate_installation::config::Config;
 use quorate_rds::model::Instance;
 use quorate_rds::recovery::note_rollback;
 
-use crate::node::Own;
+use crate::node::NodeContext;
 
 const RETRY: Duration = Duration::from_millis(200);
 
 /// Checks whether the node's disk was rolled back, by comparing its counter with the catalog's. Retries until it succeeds.
 pub(crate) async fn check_disk(
     folder: &Path,
-    own: &Own,
+    own: &NodeContext,
     config: &Config,
     catalog: &Catalog,
     lease: &Lease,

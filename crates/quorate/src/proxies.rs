@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use quorate_base::{Boxed, RegionName};
 use quorate_cloudwatch::MetricHistory;
 use quorate_control::{gateway_names, key_of};
-use quorate_gateway::front_door::DoorTls;
+use quorate_gateway::front_door::ListenerTls;
 use quorate_gateway::relay::{Relay, Terminator};
 use quorate_iam::Gate;
 use quorate_installation::config::Config;
@@ -54,7 +54,7 @@ struct Services {
     region: GatewayRegion,
     config: Config,
     relay: Relay,
-    tls: DoorTls,
+    tls: ListenerTls,
 }
 
 impl Services {
@@ -123,7 +123,7 @@ impl GatewayServices for Services {
     }
 
     fn wake(&self, endpoint: &str) {
-        self.relay.knock(self.region.name(), endpoint);
+        self.relay.wake(self.region.name(), endpoint);
     }
 
     async fn cancel(&self, endpoint: &str, server: SocketAddr, request: Vec<u8>) {
@@ -165,7 +165,7 @@ pub(crate) fn start(
             region: region.clone(),
             config: config.clone(),
             relay: relay.clone(),
-            tls: DoorTls::default(),
+            tls: ListenerTls::default(),
         };
         tokio::spawn(
             stop.clone()

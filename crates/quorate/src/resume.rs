@@ -11,14 +11,14 @@ use quorate_rds::clusters::model::{Cluster, ClusterMember};
 use quorate_rds::clusters::records;
 
 /// Resumes a region's paused Aurora instances when the relay reports waiting connections. Runs until the relay is gone.
-pub(crate) async fn answer_knocks(
-    mut knocks: Receiver<(RegionName, String)>,
+pub(crate) async fn resume_on_connect(
+    mut wakeups: Receiver<(RegionName, String)>,
     own: RegionName,
     catalog: Catalog,
 ) {
     let mut resuming = BTreeMap::new();
     loop {
-        match knocks.recv().await {
+        match wakeups.recv().await {
             Ok((region, endpoint)) if region == own && endpoint.starts_with("rds") => {
                 resuming.retain(|_, task: &mut tokio::task::JoinHandle<()>| !task.is_finished());
                 resuming

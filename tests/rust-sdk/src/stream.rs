@@ -22,11 +22,11 @@ pub async fn first_write_is_its_first_record(client: &Client) {
     let shard = described
         .stream_description()
         .and_then(|stream| stream.shards()[0].shard_id.clone());
-    let asked = client
+    let request = client
         .get_shard_iterator()
         .stream_arn(arn)
         .set_shard_id(shard);
-    let begun = asked
+    let begun = request
         .shard_iterator_type(ShardIteratorType::TrimHorizon)
         .send()
         .await

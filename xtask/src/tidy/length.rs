@@ -6,7 +6,7 @@ use super::tree::{Source, Tree};
 /// The most lines of a code file, tests included.
 const FILE_LINES_MAX: usize = 800;
 /// The number of lines from which a file gets a warning.
-const FILE_LINES_POLL: usize = 500;
+const FILE_LINES_WARN: usize = 500;
 /// The most lines of code in a `lib.rs` or `mod.rs`, not counting comments, blank lines, module declarations and imports.
 const FRONT_PAGE_LINES_MAX: usize = 60;
 const README_LINES_MAX: usize = 120;
@@ -35,7 +35,7 @@ pub(crate) fn check(tree: &Tree, report: &mut Report) {
 fn check_code(file: &Source, report: &mut Report) {
     let lines = file.text.lines().count();
     over(file, lines, FILE_LINES_MAX, "lines", report);
-    if (FILE_LINES_POLL + 1..=FILE_LINES_MAX).contains(&lines) {
+    if (FILE_LINES_WARN + 1..=FILE_LINES_MAX).contains(&lines) {
         report.warn(&file.path, format!("{lines} lines: look for a split"));
     }
 }

@@ -1,4 +1,5 @@
-//! Words that must not stand in the tree: notes of unfinished work, tests that nobody runs, and comments without a subject.
+//! Words that must not stand in the tree: notes of unfinished work, tests that nobody runs, comments without a subject, and
+//! names for which the field has a word.
 
 use super::report::Report;
 use super::tree::Tree;
@@ -11,6 +12,17 @@ const WORDS: [&str; 3] = [
 ];
 /// The substrings that are forbidden anywhere in Rust files.
 const PARTS: [&str; 2] = [concat!("todo", "!("), concat!("#[ig", "nore")];
+/// Names that Rust code must not declare, each with the usual ones. CONTRIBUTING.md has the whole table.
+const NAMES: [(&str, &str); 8] = [
+    ("asked", "request, requested"),
+    ("judge", "evaluate, authorize, check"),
+    ("keeper", "a noun for its job"),
+    ("look", "poll"),
+    ("shown", "view"),
+    ("tell", "report, notify"),
+    ("tend", "reconcile"),
+    ("told", "reported, event"),
+];
 
 /// Scans every file of code; prose may speak of the words.
 pub(crate) fn check(tree: &Tree, report: &mut Report) {
@@ -29,6 +41,12 @@ pub(crate) fn check(tree: &Tree, report: &mut Report) {
                     ),
                 );
             }
+            if let Some((name, usual)) = unusual_name(line).filter(|_| file.has_ending(".rs")) {
+                report.error(
+                    format!("{}:{}", file.path, number + 1),
+                    format!("use the field's word instead of `{name}`: {usual}"),
+                );
+            }
             if let Some(found) = word.or(part) {
                 report.error(
                     format!("{}:{}", file.path, number + 1),
@@ -43,6 +61,19 @@ fn lacks_subject(line: &str) -> bool {
     let mut words = line.split_whitespace();
     matches!(words.next(), Some("//" | "///" | "//!"))
         && matches!(words.next(), Some("What" | "Who" | "Whom"))
+}
+
+/// The entry of [`NAMES`] for a variable, function or type that this line declares.
+fn unusual_name(line: &str) -> Option<(&'static str, &'static str)> {
+    let code = line.split(['"', '/']).next()?;
+    let words =
+        Vec::from_iter(code.split(|letter: char| !letter.is_alphanumeric() && letter != '_'));
+    words.windows(2).find_map(|pair| {
+        let declares = matches!(pair[0], "let" | "mut" | "fn" | "struct" | "enum" | "trait");
+        NAMES
+            .into_iter()
+            .find(|(name, _)| declares && pair[1].eq_ignore_ascii_case(name))
+    })
 }
 
 fn holds_word(line: &str, word: &str) -> bool {
@@ -72,5 +103,15 @@ mod tests {
         check(&tree, &mut report);
         let places: Vec<&str> = report.errors().iter().map(|f| f.place.as_str()).collect();
         assert_eq!(places, ["a.py:1", "b.rs:2", "c.rs:2", "f.rs:1"]);
+    }
+
+    #[test]
+    fn a_declared_name_must_be_the_fields() {
+        let code =
+            "let mut told = 1;\npub struct Shown;\nfn look_up() {}\n// let told\nasked_at = 1;\n";
+        let mut report = Report::default();
+        check(&Tree::of(&[("a.rs", code), ("b.py", code)]), &mut report);
+        let places: Vec<&str> = report.errors().iter().map(|f| f.place.as_str()).collect();
+        assert_eq!(places, ["a.rs:1", "a.rs:2"]);
     }
 }

@@ -217,10 +217,10 @@ mod tests {
         assert!(matches!(error, ArchiveError::Refused { .. }), "{error:?}");
         assert!(!format!("{error:?} {error}").contains("hunter2"));
         let whole = load("aws_access_key_id=AKID\naws_secret_access_key=hunter2").unwrap();
-        let shown = format!("{whole:?}");
+        let text = format!("{whole:?}");
         assert!(
-            !shown.contains("hunter2") && !shown.contains("AKID"),
-            "{shown}"
+            !text.contains("hunter2") && !text.contains("AKID"),
+            "{text}"
         );
     }
 }

@@ -20,7 +20,7 @@ impl Folder {
     /// Opens the folder; makes it, for its owner alone, when it is missing.
     pub(crate) fn open(root: &Path) -> Result<Folder, ArchiveError> {
         let doing = || format!("opening the archive's folder {}", root.display());
-        make_whole(root).map_err(ArchiveError::io(doing()))?;
+        create_durably(root).map_err(ArchiveError::io(doing()))?;
         nix::unistd::access(
             root,
             nix::unistd::AccessFlags::R_OK | nix::unistd::AccessFlags::W_OK,
@@ -89,12 +89,12 @@ fn is_taken(error: &io::Error) -> bool {
 }
 
 /// Creates a folder and its missing ancestors, and fsyncs the parent of each.
-fn make_whole(folder: &Path) -> io::Result<()> {
+fn create_durably(folder: &Path) -> io::Result<()> {
     if folder.is_dir() {
         return Ok(());
     }
     if let Some(above) = folder.parent() {
-        make_whole(above)?;
+        create_durably(above)?;
     }
     match DirBuilder::new().mode(0o700).create(folder) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && folder.is_dir() => {}

@@ -121,7 +121,7 @@ impl Archive {
         let first = source.next_part().await?;
         let part_bytes = stored_bytes(PART_BYTES as u64, source.cipher.is_some()) as usize;
         if first.len() < part_bytes {
-            self.put_whole(name, key, first).await?;
+            self.put_single_part(name, key, first).await?;
             return Ok(source.info());
         }
         let mut upload = self.begin_upload(name, key, part_bytes).await?;
@@ -144,7 +144,7 @@ impl Archive {
         Ok(source.info())
     }
 
-    async fn put_whole(
+    async fn put_single_part(
         &self,
         name: &ObjectName,
         key: &Key,

@@ -307,11 +307,8 @@ async fn failures_of_the_server_are_told_apart_and_show_no_secret() {
         "{error:?}"
     );
 
-    let shown = format!("{nobody:?} {nobody} {error:?} {error}");
-    assert!(
-        !shown.contains("hunter2") && !shown.contains("AK"),
-        "{shown}"
-    );
+    let text = format!("{nobody:?} {nobody} {error:?} {error}");
+    assert!(!text.contains("hunter2") && !text.contains("AK"), "{text}");
 }
 
 #[tokio::test]

@@ -49,7 +49,7 @@ pub(crate) async fn carry(mut client: TcpStream, shared: &Shared) -> io::Result<
 
 /// The state of one client connection to the cache proxy, as the client's commands have changed it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-struct Standing {
+struct ConnectionState {
     /// Set when this connection first accesses data; from then on, its replies wait until writes are durable. The value is a
     /// counter that rises whenever the server's data may have been replaced, as by a failover.
     gated_since: Option<u64>,
@@ -93,7 +93,7 @@ async fn forward(
     mut engine: impl AsyncWrite + Unpin,
     has_tls: bool,
     shared: &Shared,
-    standing: &watch::Sender<Standing>,
+    standing: &watch::Sender<ConnectionState>,
 ) -> io::Result<()> {
     let mut requests = Requests::default();
     let mut out = Vec::new();
@@ -135,13 +135,13 @@ async fn reply(
     mut client: impl AsyncWrite + Unpin,
     called: Option<&str>,
     shared: &Shared,
-    standing: &watch::Sender<Standing>,
+    standing: &watch::Sender<ConnectionState>,
 ) -> io::Result<()> {
     let mut read = Vec::with_capacity(READ_BYTES);
     let mut replies = Replies::default();
     let mut rewritten = Vec::new();
     while engine.read_buf(&mut read).await? > 0 {
-        let Standing {
+        let ConnectionState {
             gated_since, peer, ..
         } = *standing.borrow();
         if let (Some(gate), Some(era)) = (&shared.gate, gated_since)
@@ -166,7 +166,7 @@ async fn reply(
     client.shutdown().await
 }
 
-async fn login_ends(mut standing: watch::Receiver<Standing>) {
+async fn login_ends(mut standing: watch::Receiver<ConnectionState>) {
     loop {
         let ends_at = standing.borrow_and_update().ends_at;
         tokio::select! {

@@ -174,13 +174,13 @@ impl GateDriver<'_> {
                     }
                 }
                 self.is_busy = false;
-                let asked = probe.ask_replicas(replicas.len()).await?;
-                let now = &asked.after;
-                let target = *target.get_or_insert(asked.offset);
+                let reply = probe.ask_replicas(replicas.len()).await?;
+                let now = &reply.after;
+                let target = *target.get_or_insert(reply.offset);
                 self.note_role(epoch, now);
                 let all_have = |offset| replicas.iter().all(|at| now.has(*at, offset));
                 let counts = now.leads && now.full_copies == full_copies;
-                let is_quiet = counts && asked.was_quiet() && all_have(asked.offset);
+                let is_quiet = counts && reply.was_quiet() && all_have(reply.offset);
                 self.safe = is_quiet.then(|| (now.history.clone(), now.offset));
                 self.is_busy = !is_quiet;
                 Ok(counts && all_have(target))

@@ -52,21 +52,21 @@ impl<R: BufRead> Records<R> {
         self.line += 1;
         let line = self.line;
         let mut record = Fields::new(self.delimiter);
-        let mut is_whole = record.take(&first);
+        let mut is_complete = record.take(&first);
         let mut later = VecDeque::new();
         let mut bytes = 0;
         // Extend an unclosed quoted field only with lines that were not read before. So a file full of unclosed quotes is parsed in
         // linear time.
-        while is_whole == Ok(false) && self.again.is_empty() && bytes < QUOTED_BYTES_MAX {
+        while is_complete == Ok(false) && self.again.is_empty() && bytes < QUOTED_BYTES_MAX {
             let next = self.read_line()?;
             if next.is_empty() {
                 break;
             }
-            is_whole = record.take(&next);
+            is_complete = record.take(&next);
             bytes += next.len();
             later.push_back(next);
         }
-        let fields = match is_whole {
+        let fields = match is_complete {
             Ok(true) => Ok(record.done),
             Err(why) if later.is_empty() => Err(why),
             _ => Err(NOT_CLOSED),

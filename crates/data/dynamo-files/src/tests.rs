@@ -46,13 +46,13 @@ fn a_spreadsheets_file_is_read() {
 
 /// Each record's line, with its key if it is an item.
 fn keys(format: &Format, text: impl Into<Vec<u8>>) -> String {
-    let shown = read(format, text).into_iter().map(|(line, item)| {
+    let displayed = read(format, text).into_iter().map(|(line, item)| {
         match item.as_ref().map(|item| &item["id"]) {
             Some(AttributeValue::N(id)) => format!("{line}:{id}"),
             _ => format!("{line}:-"),
         }
     });
-    shown.collect::<Vec<_>>().join(" ")
+    displayed.collect::<Vec<_>>().join(" ")
 }
 
 #[test]

@@ -108,11 +108,11 @@ impl Group {
     }
 
     /// Merges in another region's list of the global table's replicas.
-    pub fn merge(&mut self, told: &Members) {
-        for (id, told) in told {
-            let known = self.members.entry(*id).or_insert_with(|| told.clone());
-            known.state = known.state.max(told.state);
-            known.deletes |= told.deletes;
+    pub fn merge(&mut self, reported: &Members) {
+        for (id, reported) in reported {
+            let known = self.members.entry(*id).or_insert_with(|| reported.clone());
+            known.state = known.state.max(reported.state);
+            known.deletes |= reported.deletes;
         }
     }
 

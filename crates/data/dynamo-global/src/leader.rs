@@ -13,7 +13,7 @@ use crate::messages::{Ask, Reply};
 
 /// Why a replication operation failed. Only after `Unknown` may it still have taken effect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Trouble {
+pub enum ReplicationError {
     /// The key is outside this partition's range, as after a split.
     #[error("the key is in another partition")]
     Elsewhere,
@@ -25,42 +25,42 @@ pub enum Trouble {
     Unknown(String),
 }
 
-impl Trouble {
+impl ReplicationError {
     /// The error for a replication operation that certainly did not take effect.
-    pub fn unavailable(why: impl ToString) -> Trouble {
-        Trouble::Unavailable(why.to_string())
+    pub fn unavailable(why: impl ToString) -> ReplicationError {
+        ReplicationError::Unavailable(why.to_string())
     }
 
     /// The error for a reply of the wrong type.
     #[must_use]
-    pub fn unexpected() -> Trouble {
-        Trouble::Unknown(String::from("the answer does not match the request"))
+    pub fn unexpected() -> ReplicationError {
+        ReplicationError::Unknown(String::from("the answer does not match the request"))
     }
 }
 
-impl From<StoreError> for Trouble {
-    fn from(error: StoreError) -> Trouble {
-        Trouble::unavailable(error)
+impl From<StoreError> for ReplicationError {
+    fn from(error: StoreError) -> ReplicationError {
+        ReplicationError::unavailable(error)
     }
 }
 
-impl From<LatchTimeout> for Trouble {
-    fn from(error: LatchTimeout) -> Trouble {
-        Trouble::unavailable(error)
+impl From<LatchTimeout> for ReplicationError {
+    fn from(error: LatchTimeout) -> ReplicationError {
+        ReplicationError::unavailable(error)
     }
 }
 
-impl From<ReadError> for Trouble {
-    fn from(error: ReadError) -> Trouble {
+impl From<ReadError> for ReplicationError {
+    fn from(error: ReadError) -> ReplicationError {
         WriteError::from(error).into()
     }
 }
 
-impl From<WriteError> for Trouble {
-    fn from(error: WriteError) -> Trouble {
+impl From<WriteError> for ReplicationError {
+    fn from(error: WriteError) -> ReplicationError {
         match error {
-            WriteError::WrongPartition => Trouble::Elsewhere,
-            other => Trouble::unavailable(other),
+            WriteError::WrongPartition => ReplicationError::Elsewhere,
+            other => ReplicationError::unavailable(other),
         }
     }
 }
@@ -95,10 +95,11 @@ pub trait Leader: Sync {
     fn changed(&self) -> impl Future<Output = ()> + Send;
 
     /// Read barrier: waits until everything committed before the call is applied.
-    fn confirm(&self) -> impl Future<Output = Result<(), Trouble>> + Send;
+    fn confirm(&self) -> impl Future<Output = Result<(), ReplicationError>> + Send;
 
     /// Latches keys, and waits until no write of them is in flight.
-    fn hold(&self, keys: &[ItemKey]) -> impl Future<Output = Result<Hold, Trouble>> + Send;
+    fn hold(&self, keys: &[ItemKey])
+    -> impl Future<Output = Result<Hold, ReplicationError>> + Send;
 
     /// Commits an entry to the partition's Raft log, and returns whether it was applied. The key latch is held until the outcome is
     /// known, even if the caller stops waiting.
@@ -106,25 +107,32 @@ pub trait Leader: Sync {
         &self,
         effect: ShareEffect,
         hold: Option<Hold>,
-    ) -> impl Future<Output = Result<bool, Trouble>> + Send;
+    ) -> impl Future<Output = Result<bool, ReplicationError>> + Send;
 
     /// Sends an RPC to another region, with a timeout.
-    fn ask(&self, to: MemberId, ask: &Ask) -> impl Future<Output = Result<Reply, Trouble>> + Send;
+    fn ask(
+        &self,
+        to: MemberId,
+        ask: &Ask,
+    ) -> impl Future<Output = Result<Reply, ReplicationError>> + Send;
 }
 
 /// Commits an unconditional Raft log entry, which only a change of leader can reject.
-pub(crate) async fn carry_out(leader: &impl Leader, effect: ShareEffect) -> Result<(), Trouble> {
+pub(crate) async fn carry_out(
+    leader: &impl Leader,
+    effect: ShareEffect,
+) -> Result<(), ReplicationError> {
     let is_done = leader.commit(effect, None).await?;
     is_done
         .then_some(())
-        .ok_or_else(|| Trouble::unavailable("leadership changed meanwhile"))
+        .ok_or_else(|| ReplicationError::unavailable("leadership changed meanwhile"))
 }
 
 /// Waits until something holds for the partition's state.
 pub(crate) async fn until(
     leader: &impl Leader,
-    holds: impl Fn(&Partition) -> Result<bool, Trouble>,
-) -> Result<(), Trouble> {
+    holds: impl Fn(&Partition) -> Result<bool, ReplicationError>,
+) -> Result<(), ReplicationError> {
     loop {
         let changed = leader.changed();
         if holds(leader.partition())? {

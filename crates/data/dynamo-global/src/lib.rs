@@ -18,11 +18,11 @@ mod strong;
 mod upkeep;
 
 pub use group::{Group, Member, MemberState, Members};
-pub use leader::{Hold, Leader, Trouble};
+pub use leader::{Hold, Leader, ReplicationError};
 pub use messages::{Ask, Reply};
 pub use receive::{Table, answer, deliver};
 pub use round::{Envoy, Heard, Rounds};
 pub use send::{Backlog, Progress};
-pub use standing::{Standing, Word, standing, table_standing};
+pub use standing::{ProgressRequest, ReplicationProgress, standing, table_standing};
 pub use strong::{Written, catch_up, write};
 pub use upkeep::{follow, has_work, keep};

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 
 use quorate_dynamo_store::{Ballot, ItemKey, MemberId, Queued, Version};
 
-use crate::leader::{Leader, Trouble, until};
+use crate::leader::{Leader, ReplicationError, until};
 
 /// How long an item version from another region waits for the item's preceding write to arrive. It is shorter than the sender's RPC
 /// timeout.
@@ -27,7 +27,7 @@ pub(crate) async fn comes_in_turn(
     leader: &impl Leader,
     version: &Version,
     deadline: Instant,
-) -> Result<bool, Trouble> {
+) -> Result<bool, ReplicationError> {
     let is_next = until(leader, |partition| Ok(!partition.is_early(version)?));
     match timeout_at(deadline, is_next).await {
         Ok(waited) => waited.map(|()| true),
@@ -36,10 +36,13 @@ pub(crate) async fn comes_in_turn(
 }
 
 /// Waits for the item's write that precedes a Paxos proposal, and fails if it does not arrive.
-pub(crate) async fn await_turn(leader: &impl Leader, offer: &Version) -> Result<(), Trouble> {
+pub(crate) async fn await_turn(
+    leader: &impl Leader,
+    offer: &Version,
+) -> Result<(), ReplicationError> {
     let is_next = comes_in_turn(leader, offer, Instant::now() + PATIENCE).await?;
     is_next.then_some(()).ok_or_else(|| {
-        Trouble::unavailable("a region is still receiving earlier writes of the item")
+        ReplicationError::unavailable("a region is still receiving earlier writes of the item")
     })
 }
 
@@ -49,7 +52,7 @@ pub(crate) async fn admit(
     leader: &impl Leader,
     base: Ballot,
     offer: &Version,
-) -> Result<(), Trouble> {
+) -> Result<(), ReplicationError> {
     let partition = leader.partition();
     if !partition.is_early(offer)? {
         return Ok(());
@@ -69,7 +72,10 @@ pub(crate) async fn admit(
 }
 
 /// Applies a version that Paxos has chosen. False if its ballot is no longer the promised one.
-pub(crate) async fn make_item(leader: &impl Leader, version: Version) -> Result<bool, Trouble> {
+pub(crate) async fn make_item(
+    leader: &impl Leader,
+    version: Version,
+) -> Result<bool, ReplicationError> {
     let hold = leader.hold(std::slice::from_ref(&version.key)).await?;
     let effect = leader
         .partition()

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use quorate_dynamo_store::{Ballot, ItemKey, ShareEffect, Stance, Version};
 
-use crate::leader::{Leader, Trouble};
+use crate::leader::{Leader, ReplicationError};
 use crate::messages::{Ask, Reply};
 use crate::order::{await_turn, make_item};
 
@@ -51,11 +51,13 @@ impl<'a, L: Leader> Proposer<'a, L> {
 
     /// Paxos prepare in this region. Returns a new ballot and the version to base the proposal on; none if another ballot
     /// intervened.
-    pub(crate) async fn promise(&self) -> Result<Option<(Ballot, Version)>, Trouble> {
+    pub(crate) async fn promise(&self) -> Result<Option<(Ballot, Version)>, ReplicationError> {
         let partition = self.leader.partition();
         let plan = partition.sharing().plan;
         if !plan.is_strong || plan.stance != Stance::Open {
-            return Err(Trouble::unavailable("the global table is being dismantled"));
+            return Err(ReplicationError::unavailable(
+                "the global table is being dismantled",
+            ));
         }
         let round = partition
             .register(self.key)?
@@ -78,7 +80,7 @@ impl<'a, L: Leader> Proposer<'a, L> {
         let later = self
             .latest
             .clone()
-            .filter(|told| told.lineage.ballot > own.accepted.lineage.ballot);
+            .filter(|reported| reported.lineage.ballot > own.accepted.lineage.ballot);
         Ok((own.promised == ballot).then(|| (ballot, later.unwrap_or(own.accepted))))
     }
 
@@ -90,7 +92,7 @@ impl<'a, L: Leader> Proposer<'a, L> {
         &mut self,
         ballot: Ballot,
         mut version: Version,
-    ) -> Result<bool, Trouble> {
+    ) -> Result<bool, ReplicationError> {
         await_turn(self.leader, &version).await?;
         let leader = self.leader;
         let began = Instant::now();
@@ -131,7 +133,7 @@ impl<'a, L: Leader> Proposer<'a, L> {
 pub(crate) fn ask_all(
     leader: &impl Leader,
     ask: &Ask,
-) -> FuturesUnordered<impl Future<Output = Result<Reply, Trouble>>> {
+) -> FuturesUnordered<impl Future<Output = Result<Reply, ReplicationError>>> {
     leader
         .partition()
         .sharing()
@@ -144,8 +146,8 @@ pub(crate) fn ask_all(
 
 /// The first reply from any peer region.
 pub(crate) async fn first_reply(
-    replies: &mut FuturesUnordered<impl Future<Output = Result<Reply, Trouble>>>,
-) -> Result<Reply, Trouble> {
+    replies: &mut FuturesUnordered<impl Future<Output = Result<Reply, ReplicationError>>>,
+) -> Result<Reply, ReplicationError> {
     let mut whys = Vec::new();
     while let Some(reply) = replies.next().await {
         match reply {
@@ -153,7 +155,7 @@ pub(crate) async fn first_reply(
             Err(trouble) => whys.push(trouble.to_string()),
         }
     }
-    Err(Trouble::Unavailable(format!(
+    Err(ReplicationError::Unavailable(format!(
         "no other region answers: {}",
         whys.join("; ")
     )))

@@ -7,10 +7,10 @@ use tokio::time::Instant;
 
 use quorate_dynamo_store::{ItemKey, MemberId, PartitionId, ShareEffect, Version};
 
-use crate::leader::{Leader, Trouble};
+use crate::leader::{Leader, ReplicationError};
 use crate::messages::{Ask, Reply};
 use crate::order::{PATIENCE, admit, comes_in_turn};
-use crate::standing::{Standing, Word};
+use crate::standing::{ProgressRequest, ReplicationProgress};
 
 /// One region's replica of a global table, as any of its nodes reaches it.
 pub trait Table: Sync {
@@ -23,21 +23,25 @@ pub trait Table: Sync {
         position: u64,
         from: MemberId,
         ask: Ask,
-    ) -> impl Future<Output = Result<Reply, Trouble>> + Send;
+    ) -> impl Future<Output = Result<Reply, ReplicationError>> + Send;
 
     /// Queries the cross-region replication progress of the partition that owns a hash position, from its leader.
     fn standing_at(
         &self,
         position: u64,
-        word: &Word,
-    ) -> impl Future<Output = Result<(Standing, u64), Trouble>> + Send;
+        word: &ProgressRequest,
+    ) -> impl Future<Output = Result<(ReplicationProgress, u64), ReplicationError>> + Send;
 }
 
 /// Routes a request to the partitions that own its keys. Partition boundaries differ between regions.
 ///
 /// # Errors
 /// When one of the partitions does not answer.
-pub async fn deliver(table: &impl Table, from: MemberId, ask: Ask) -> Result<Reply, Trouble> {
+pub async fn deliver(
+    table: &impl Table,
+    from: MemberId,
+    ask: Ask,
+) -> Result<Reply, ReplicationError> {
     let versions = match ask {
         Ask::Take(versions) => versions,
         Ask::Accept(_, ref version) => {
@@ -59,7 +63,7 @@ pub async fn deliver(table: &impl Table, from: MemberId, ask: Ask) -> Result<Rep
     for reply in join_all(taken).await {
         match reply? {
             Reply::Left(keys) => left.extend(keys),
-            _ => return Err(Trouble::unexpected()),
+            _ => return Err(ReplicationError::unexpected()),
         }
     }
     Ok(Reply::Left(left))
@@ -69,11 +73,15 @@ pub async fn deliver(table: &impl Table, from: MemberId, ask: Ask) -> Result<Rep
 ///
 /// # Errors
 /// When the caller is no peer, or the partition has no quorum.
-pub async fn answer(leader: &impl Leader, from: MemberId, ask: Ask) -> Result<Reply, Trouble> {
+pub async fn answer(
+    leader: &impl Leader,
+    from: MemberId,
+    ask: Ask,
+) -> Result<Reply, ReplicationError> {
     let partition = leader.partition();
     leader.confirm().await?;
     if !partition.sharing().peers.contains_key(&from) {
-        return Err(Trouble::unavailable(
+        return Err(ReplicationError::unavailable(
             "the other region does not list this region as a replica",
         ));
     }
@@ -100,7 +108,7 @@ async fn take_in_order(
     leader: &impl Leader,
     from: MemberId,
     mut versions: Vec<Version>,
-) -> Result<Vec<ItemKey>, Trouble> {
+) -> Result<Vec<ItemKey>, ReplicationError> {
     let deadline = Instant::now() + PATIENCE;
     let mut left = Vec::new();
     let mut ready = Vec::new();
@@ -135,7 +143,7 @@ async fn take(
     leader: &impl Leader,
     from: MemberId,
     versions: &[Version],
-) -> Result<Vec<ItemKey>, Trouble> {
+) -> Result<Vec<ItemKey>, ReplicationError> {
     let keys: Vec<ItemKey> = versions.iter().map(|version| version.key.clone()).collect();
     let hold = leader.hold(&keys).await?;
     let (effect, left) = leader

@@ -6,8 +6,8 @@ use futures_util::future::join_all;
 use quorate_dynamo_store::{MemberId, Time};
 
 use crate::group::{Group, MemberState, Members};
-use crate::leader::Trouble;
-use crate::standing::Standing;
+use crate::leader::ReplicationError;
+use crate::standing::ReplicationProgress;
 
 /// The result of polling another region.
 #[derive(Debug, Clone)]
@@ -16,14 +16,17 @@ pub enum Heard {
     Absent,
     /// The polled region's list of the global table's replicas, after merging ours. Includes its replication progress if all its
     /// partitions answered.
-    Present(Members, Option<Standing>),
+    Present(Members, Option<ReplicationProgress>),
 }
 
 /// The I/O that one region's replica of a global table needs for gossip with the other regions. Two instances may run at once for
 /// the same replica.
 pub trait Envoy: Sync {
     /// Durably merges a list of replicas into the local one, keeping each replica's later lifecycle state. Returns the result.
-    fn merge(&self, members: &Members) -> impl Future<Output = Result<Group, Trouble>> + Send;
+    fn merge(
+        &self,
+        members: &Members,
+    ) -> impl Future<Output = Result<Group, ReplicationError>> + Send;
 
     /// Sends the global table's list of replicas to a peer region, which merges it. A region that is listed as `Creating` then
     /// creates its table.
@@ -31,7 +34,7 @@ pub trait Envoy: Sync {
         &self,
         peer: MemberId,
         group: &Group,
-    ) -> impl Future<Output = Result<Heard, Trouble>> + Send;
+    ) -> impl Future<Output = Result<Heard, ReplicationError>> + Send;
 
     /// Applies the newest replication configuration, clock and tombstone purge time to all local partitions. Returns their combined
     /// replication progress.
@@ -39,11 +42,11 @@ pub trait Envoy: Sync {
         &self,
         clock: Time,
         horizon: Time,
-    ) -> impl Future<Output = Result<Standing, Trouble>> + Send;
+    ) -> impl Future<Output = Result<ReplicationProgress, ReplicationError>> + Send;
 
     /// Leaves the global table: makes the local table regional again, or deletes it. Does nothing if the membership differs from
     /// `group`.
-    fn depart(&self, group: &Group) -> impl Future<Output = Result<(), Trouble>> + Send;
+    fn depart(&self, group: &Group) -> impl Future<Output = Result<(), ReplicationError>> + Send;
 }
 
 /// State carried between gossip rounds. It may be discarded at any time.
@@ -62,7 +65,7 @@ impl Rounds {
     ///
     /// # Errors
     /// When this region, or one of the others, did not answer. The other regions' responses are kept.
-    pub async fn next(&mut self, envoy: &impl Envoy) -> Result<(), Trouble> {
+    pub async fn next(&mut self, envoy: &impl Envoy) -> Result<(), ReplicationError> {
         let group = envoy.merge(&Members::new()).await?;
         let visits = group
             .peers()
@@ -77,7 +80,10 @@ impl Rounds {
         if is_needless || !group.here().takes_part() {
             return envoy.depart(&group).await;
         }
-        let Some(others) = standings.into_iter().collect::<Option<Vec<Standing>>>() else {
+        let Some(others) = standings
+            .into_iter()
+            .collect::<Option<Vec<ReplicationProgress>>>()
+        else {
             return Ok(());
         };
         let horizon = self
@@ -112,7 +118,7 @@ async fn visit(
     envoy: &impl Envoy,
     peer: MemberId,
     group: &Group,
-) -> Result<Option<Standing>, Trouble> {
+) -> Result<Option<ReplicationProgress>, ReplicationError> {
     match envoy.visit(peer, group).await? {
         Heard::Present(members, standing) if members == group.members => return Ok(standing),
         Heard::Present(members, _) => envoy.merge(&members).await?,
@@ -129,13 +135,17 @@ async fn advance(
     group: &Group,
     member: MemberId,
     state: MemberState,
-) -> Result<Group, Trouble> {
+) -> Result<Group, ReplicationError> {
     let mut next = group.clone();
     next.advance(member, state);
     envoy.merge(&next.members).await
 }
 
-fn decide_step(group: &Group, own: &Standing, others: &[Standing]) -> Option<MemberState> {
+fn decide_step(
+    group: &Group,
+    own: &ReplicationProgress,
+    others: &[ReplicationProgress],
+) -> Option<MemberState> {
     match group.here().state {
         MemberState::Creating => others
             .iter()

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use quorate_dynamo_store::{MemberId, Partition, Sequence, ShareEffect, Version};
 
-use crate::leader::{Leader, Trouble, carry_out, until};
+use crate::leader::{Leader, ReplicationError, carry_out, until};
 use crate::messages::{Ask, Reply};
 use crate::order::batches;
 
@@ -110,12 +110,12 @@ pub(crate) struct Sender<'a, L> {
 
 impl<L: Leader> Sender<'_, L> {
     /// Replicates until the region is no longer a peer.
-    pub(crate) async fn run(self) -> Result<(), Trouble> {
+    pub(crate) async fn run(self) -> Result<(), ReplicationError> {
         self.progress.of(self.to, |sent| sent.trouble = None);
         tokio::try_join!(biased; self.send_queue(), self.send_copy()).map(drop)
     }
 
-    async fn send_queue(&self) -> Result<(), Trouble> {
+    async fn send_queue(&self) -> Result<(), ReplicationError> {
         let leader = self.leader;
         let mut note_at = Instant::now();
         while let Some(peer) = leader.partition().sharing().peers.remove(&self.to) {
@@ -131,7 +131,7 @@ impl<L: Leader> Sender<'_, L> {
             let page = leader.partition().queued(from, usize::MAX)?;
             let oldest_ms = page
                 .first()
-                .ok_or_else(|| Trouble::unavailable("another leader has sent the queue"))?
+                .ok_or_else(|| ReplicationError::unavailable("another leader has sent the queue"))?
                 .at_ms;
             let upto = Sequence(from.0 + page.len() as u64);
             stream::iter(batches(page, self.to))
@@ -144,7 +144,7 @@ impl<L: Leader> Sender<'_, L> {
         Ok(())
     }
 
-    async fn send_copy(&self) -> Result<(), Trouble> {
+    async fn send_copy(&self) -> Result<(), ReplicationError> {
         loop {
             let mut sharing = self.leader.partition().sharing();
             let Some(span) = sharing.peers.remove(&self.to).and_then(|peer| peer.copy) else {
@@ -171,7 +171,7 @@ impl<L: Leader> Sender<'_, L> {
         loop {
             let reply = self.leader.ask(self.to, &ask).await;
             self.progress.of(self.to, |sent| {
-                sent.trouble = reply.as_ref().err().map(Trouble::to_string)
+                sent.trouble = reply.as_ref().err().map(ReplicationError::to_string)
             });
             if let (Ok(Reply::Left(left)), Ask::Take(versions)) = (reply, &mut ask) {
                 if left.is_empty() {

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use quorate_dynamo_store::{MemberId, Plan, ShareEffect, Stance, Time};
 
-use crate::leader::{Leader, Trouble, carry_out};
+use crate::leader::{Leader, ReplicationError, carry_out};
 use crate::receive::Table;
 use crate::upkeep::follow;
 
 /// The values that a global table's partition applies before it reports its replication progress: configuration, clock and
 /// tombstone purge time.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct Word {
+pub struct ProgressRequest {
     /// The revision of the replication configuration.
     pub revision: u64,
     /// The global table's replication configuration: its regions and consistency mode.
@@ -26,7 +26,7 @@ pub struct Word {
 
 /// The replication progress of a partition, or of all partitions of a region.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Standing {
+pub struct ReplicationProgress {
     /// The highest hybrid clock of the partitions.
     pub clock: Time,
     /// Every peer region has all local writes with a timestamp below this, and no later write gets such a timestamp.
@@ -45,8 +45,8 @@ pub struct Standing {
 pub async fn standing(
     leader: &impl Leader,
     position: u64,
-    word: &Word,
-) -> Result<(Standing, u64), Trouble> {
+    word: &ProgressRequest,
+) -> Result<(ReplicationProgress, u64), ReplicationError> {
     let partition = leader.partition();
     leader.confirm().await?;
     follow(leader, word.revision, &word.plan).await?;
@@ -67,7 +67,7 @@ pub async fn standing(
     let sharing = partition.sharing();
     let range = partition.spec().range;
     if !range.contains(position) {
-        return Err(Trouble::Elsewhere);
+        return Err(ReplicationError::Elsewhere);
     }
     let filling: BTreeSet<_> = sharing
         .peers
@@ -87,7 +87,7 @@ pub async fn standing(
             .map(|queued| queued.version.stamp.time),
         (false, _) => None,
     };
-    let standing = Standing {
+    let standing = ReplicationProgress {
         clock: sharing.clock,
         delivered: delivered.unwrap_or_default(),
         is_drained: is_sent && filling.is_empty() && !is_locked,
@@ -100,7 +100,10 @@ pub async fn standing(
 ///
 /// # Errors
 /// When a partition does not answer.
-pub async fn table_standing(table: &impl Table, word: &Word) -> Result<Standing, Trouble> {
+pub async fn table_standing(
+    table: &impl Table,
+    word: &ProgressRequest,
+) -> Result<ReplicationProgress, ReplicationError> {
     let (mut all, mut last) = table.standing_at(0, word).await?;
     while let Some(position) = last.checked_add(1) {
         let one;

@@ -10,7 +10,7 @@ use quorate_dynamo_store::{
     Ballot, ItemKey, Lineage, Partition, Span, WriteAnswer, WriteError, WriteOp,
 };
 
-use crate::leader::{Leader, Trouble, until};
+use crate::leader::{Leader, ReplicationError, until};
 use crate::messages::{Ask, Reply};
 use crate::proposer::{Proposer, ask_all, first_reply};
 
@@ -43,7 +43,7 @@ struct Offers {
 impl Offers {
     /// If one of these Paxos proposals is among the writes that an item version includes (`lineage`), returns that proposal's
     /// response.
-    fn within(&self, lineage: &Lineage) -> Result<Option<Written>, Trouble> {
+    fn within(&self, lineage: &Lineage) -> Result<Option<Written>, ReplicationError> {
         let first = self.answers.keys().next();
         let Some(own) = first.and_then(|first| {
             lineage
@@ -53,10 +53,9 @@ impl Offers {
         }) else {
             return Ok(None);
         };
-        let answer = self
-            .answers
-            .get(own)
-            .ok_or_else(|| Trouble::unavailable("another leader has written the item since"))?;
+        let answer = self.answers.get(own).ok_or_else(|| {
+            ReplicationError::unavailable("another leader has written the item since")
+        })?;
         Ok(Some(Written::Done(Box::new(answer.clone()))))
     }
 
@@ -75,18 +74,26 @@ impl Offers {
 ///
 /// # Errors
 /// When no second region answers in time, or the partition has another leader.
-pub async fn write(leader: &impl Leader, key: &ItemKey, op: &WriteOp) -> Result<Written, Trouble> {
+pub async fn write(
+    leader: &impl Leader,
+    key: &ItemKey,
+    op: &WriteOp,
+) -> Result<Written, ReplicationError> {
     let mut offers = Offers::default();
     match in_time(write_in_rounds(leader, key, op, &mut offers)).await {
-        Err(trouble) if !offers.answers.is_empty() => Err(Trouble::Unknown(trouble.to_string())),
+        Err(trouble) if !offers.answers.is_empty() => {
+            Err(ReplicationError::Unknown(trouble.to_string()))
+        }
         other => other,
     }
 }
 
-async fn in_time<T>(rounds: impl Future<Output = Result<T, Trouble>>) -> Result<T, Trouble> {
+async fn in_time<T>(
+    rounds: impl Future<Output = Result<T, ReplicationError>>,
+) -> Result<T, ReplicationError> {
     timeout(ROUNDS_TIMEOUT, rounds)
         .await
-        .map_err(|_| Trouble::unavailable("the regions did not agree in time"))?
+        .map_err(|_| ReplicationError::unavailable("the regions did not agree in time"))?
 }
 
 async fn write_in_rounds(
@@ -94,7 +101,7 @@ async fn write_in_rounds(
     key: &ItemKey,
     op: &WriteOp,
     offers: &mut Offers,
-) -> Result<Written, Trouble> {
+) -> Result<Written, ReplicationError> {
     let partition = leader.partition();
     let turn = partition.turn(key).await?;
     let mut proposer = Proposer::new(leader, key);
@@ -147,7 +154,7 @@ async fn write_in_rounds(
 ///
 /// # Errors
 /// As [`write`].
-pub async fn catch_up(leader: &impl Leader, span: Span) -> Result<(), Trouble> {
+pub async fn catch_up(leader: &impl Leader, span: Span) -> Result<(), ReplicationError> {
     leader.confirm().await?;
     let mut rest = Some(span.clone());
     let mut grace = WRITER_GRACE;
@@ -155,7 +162,7 @@ pub async fn catch_up(leader: &impl Leader, span: Span) -> Result<(), Trouble> {
         let ask = Ask::Recent(span);
         let began = Instant::now();
         let Reply::Recent(page) = first_reply(&mut ask_all(leader, &ask)).await? else {
-            return Err(Trouble::unexpected());
+            return Err(ReplicationError::unexpected());
         };
         grace = WRITER_GRACE + began.elapsed() * 2;
         reach_all(leader, page.found, grace).await?;
@@ -174,7 +181,7 @@ async fn reach_all(
     leader: &impl Leader,
     ballots: Vec<(ItemKey, Ballot)>,
     grace: Duration,
-) -> Result<(), Trouble> {
+) -> Result<(), ReplicationError> {
     let each = ballots.into_iter().map(|(key, ballot)| async move {
         match timeout(
             grace,
@@ -189,7 +196,11 @@ async fn reach_all(
     try_join_all(each).await.map(drop)
 }
 
-fn has_reached(partition: &Partition, key: &ItemKey, ballot: Ballot) -> Result<bool, Trouble> {
+fn has_reached(
+    partition: &Partition,
+    key: &ItemKey,
+    ballot: Ballot,
+) -> Result<bool, ReplicationError> {
     Ok(partition.register(key)?.chosen.ballot >= ballot)
 }
 
@@ -198,7 +209,7 @@ pub(crate) async fn finish(
     leader: &impl Leader,
     key: &ItemKey,
     ballot: Ballot,
-) -> Result<(), Trouble> {
+) -> Result<(), ReplicationError> {
     in_time(async {
         let _turn = leader.partition().turn(key).await?;
         let mut proposer = Proposer::new(leader, key);

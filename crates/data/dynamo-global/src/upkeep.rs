@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use quorate_dynamo_store::{Plan, ShareEffect, Sharing, Span, Time};
 
-use crate::leader::{Leader, Trouble, carry_out};
+use crate::leader::{Leader, ReplicationError, carry_out};
 use crate::send::{Progress, Sender};
 use crate::slew::slew;
 use crate::strong::finish;
@@ -23,7 +23,11 @@ const ORPHANED_AFTER: Duration = Duration::from_secs(3);
 ///
 /// # Errors
 /// When the partition has no quorum, or another leader.
-pub async fn follow(leader: &impl Leader, revision: u64, plan: &Plan) -> Result<(), Trouble> {
+pub async fn follow(
+    leader: &impl Leader,
+    revision: u64,
+    plan: &Plan,
+) -> Result<(), ReplicationError> {
     if leader.partition().sharing().lacks(revision, plan) {
         carry_out(leader, ShareEffect::Plan(revision, plan.clone())).await?;
     }
@@ -40,7 +44,7 @@ pub fn has_work(sharing: &Sharing) -> bool {
 ///
 /// # Errors
 /// When the partition has split or has no quorum. The next call goes on from its state.
-pub async fn keep(leader: &impl Leader, progress: &Progress) -> Result<(), Trouble> {
+pub async fn keep(leader: &impl Leader, progress: &Progress) -> Result<(), ReplicationError> {
     let began = leader.partition().sharing();
     let is_same = || {
         let now = leader.partition().sharing();
@@ -69,7 +73,7 @@ pub async fn keep(leader: &impl Leader, progress: &Progress) -> Result<(), Troub
     }
 }
 
-async fn sweep(leader: &impl Leader) -> Result<(), Trouble> {
+async fn sweep(leader: &impl Leader) -> Result<(), ReplicationError> {
     let partition = leader.partition();
     loop {
         let sharing = partition.sharing();
@@ -113,7 +117,7 @@ async fn sweep(leader: &impl Leader) -> Result<(), Trouble> {
 
 /// Completes abandoned Paxos rounds. A region may fail after it acknowledges a write and before it tells its peers, and
 /// eventually consistent reads must still see that write.
-async fn finish_orphans(leader: &impl Leader) -> Result<(), Trouble> {
+async fn finish_orphans(leader: &impl Leader) -> Result<(), ReplicationError> {
     let partition = leader.partition();
     let mut before = BTreeSet::new();
     while partition.is_strong() {

@@ -27,7 +27,7 @@ impl Partition {
         let inner = &self.inner;
         let _one = inner.applying();
         inner.check_poison()?;
-        let outcomes = inner.sound(self.apply_all(effects, mark))?;
+        let outcomes = inner.poison_on_error(self.apply_all(effects, mark))?;
         Ok(outcomes.iter().map(Outcome::encode).collect())
     }
 

@@ -216,7 +216,7 @@ impl Evaluation<'_> {
         let Some(bytes) = self.inner.found(self.inner.shared.rows.get(row))? else {
             return Ok(());
         };
-        let txn: TxnId = self.inner.sound(record::decode(&bytes, "lock"))?;
+        let txn: TxnId = self.inner.poison_on_error(record::decode(&bytes, "lock"))?;
         if Some(txn) == self.own {
             return Ok(());
         }
@@ -245,14 +245,14 @@ impl Evaluation<'_> {
         }
         let record = image
             .stored
-            .map(|bytes| self.inner.sound(record::decode_record(&bytes.0)));
+            .map(|bytes| self.inner.poison_on_error(record::decode_record(&bytes.0)));
         Ok(record.transpose()?)
     }
 
     fn stored(&self, key: &ItemKey) -> Result<Option<Record>, StoreError> {
         let row = layout::row(self.spec().table, Space::Items, &key.0);
         let stored = self.inner.found(self.inner.shared.rows.get(row))?;
-        let record = stored.map(|bytes| self.inner.sound(record::decode_record(&bytes)));
+        let record = stored.map(|bytes| self.inner.poison_on_error(record::decode_record(&bytes)));
         record.transpose()
     }
 

@@ -35,7 +35,7 @@ impl Partition {
         let end = layout::after(&layout::outbox(self.inner.id));
         let rows = self.inner.shared.rows.range(first..end).take(limit);
         let read = rows.map(|row| record::decode(&row.value()?, "outbox entry"));
-        self.inner.sound(read.collect())
+        self.inner.poison_on_error(read.collect())
     }
 
     /// The sequence number of the last GSI update ever queued in the outbox; 0 before the first.
@@ -60,7 +60,9 @@ impl Partition {
         let Some(bytes) = self.inner.found(self.inner.shared.rows.get(row))? else {
             return Ok(0);
         };
-        let arrived: Arrived = self.inner.sound(record::decode(&bytes, "source"))?;
+        let arrived: Arrived = self
+            .inner
+            .poison_on_error(record::decode(&bytes, "source"))?;
         Ok(arrived.last)
     }
 }

@@ -163,7 +163,9 @@ impl Reader<'_> {
         let mut stretch = FIRST_STRETCH;
         let mut walked = 0;
         while !rows.is_empty() {
-            let fence = self.inner.sound(shared.fence(&rows, forward, stretch))?;
+            let fence = self
+                .inner
+                .poison_on_error(shared.fence(&rows, forward, stretch))?;
             let mut read = rows.clone();
             match &fence {
                 Some(key) if forward => {
@@ -205,8 +207,8 @@ impl Reader<'_> {
             .min(page_bytes_max);
         for row in rows {
             let row = row.into_inner().map_err(StoreError::from);
-            let (key, value) = self.inner.sound(row)?;
-            let record = self.inner.sound(record::decode_record(&value))?;
+            let (key, value) = self.inner.poison_on_error(row)?;
+            let record = self.inner.poison_on_error(record::decode_record(&value))?;
             page.bytes += u64::from(record.bytes);
             page.scanned_count += 1;
             self.take(record, page)?;
@@ -244,15 +246,15 @@ impl Reader<'_> {
         let key = spec.item_key(row);
         let key = self
             .inner
-            .sound(key.ok_or(StoreError::Damaged("index row")))?;
+            .poison_on_error(key.ok_or(StoreError::Damaged("index row")))?;
         let row = layout::row(spec.table, Space::Items, &key.0);
         let found = self
             .inner
             .found(self.db_snapshot.get(&self.inner.shared.rows, row))?;
         let found = self
             .inner
-            .sound(found.ok_or(StoreError::Damaged("index row")))?;
-        let record = self.inner.sound(record::decode_record(&found))?;
+            .poison_on_error(found.ok_or(StoreError::Damaged("index row")))?;
+        let record = self.inner.poison_on_error(record::decode_record(&found))?;
         page.fetched_units += u64::from(record.bytes).div_ceil(UNIT_BYTES);
         Ok(record.item)
     }
@@ -261,6 +263,6 @@ impl Reader<'_> {
         let spec = self.state.spec();
         let start = layout::space(spec.table, space_of(spec, self.index)?).len();
         let key = decode_key(spec, self.index, row.get(start..).unwrap_or_default());
-        Ok(self.inner.sound(key)?)
+        Ok(self.inner.poison_on_error(key)?)
     }
 }

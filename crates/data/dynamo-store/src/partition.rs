@@ -313,9 +313,9 @@ impl Partition {
         let stored = db_snapshot.get(rows, layout::row(table, Space::Items, &key.0));
         let locked = db_snapshot.get(rows, layout::row(table, Space::Locks, &key.0));
         let record = inner.found(stored)?;
-        let record = record.map(|bytes| inner.sound(record::decode_record(&bytes)));
+        let record = record.map(|bytes| inner.poison_on_error(record::decode_record(&bytes)));
         let locked = inner.found(locked)?;
-        let locked = locked.map(|bytes| inner.sound(record::decode(&bytes, "lock")));
+        let locked = locked.map(|bytes| inner.poison_on_error(record::decode(&bytes, "lock")));
         let record = record.transpose()?;
         let locked = locked.transpose()?;
         Ok(ReadItem {
@@ -378,7 +378,10 @@ impl Inner {
     }
 
     /// Passes `result` through, and stops the partition for good if it is an error.
-    pub(crate) fn sound<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
+    pub(crate) fn poison_on_error<T>(
+        &self,
+        result: Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
         result.inspect_err(|error| {
             tracing::error!(partition = self.id.0, %error, "the partition stops");
             self.poisoned.store(true, Ordering::Release);
@@ -390,7 +393,7 @@ impl Inner {
         &self,
         answer: fjall::Result<Option<Vec<u8>>>,
     ) -> Result<Option<Vec<u8>>, StoreError> {
-        self.sound(answer.map_err(StoreError::Engine))
+        self.poison_on_error(answer.map_err(StoreError::Engine))
     }
 
     /// Encodes a primary key, and checks that it is in this partition's hash range.
@@ -413,6 +416,6 @@ impl Inner {
         let Some(bytes) = self.found(self.shared.rows.get(row))? else {
             return Ok(0);
         };
-        self.sound(record::decode(&bytes, "item collection"))
+        self.poison_on_error(record::decode(&bytes, "item collection"))
     }
 }

@@ -240,7 +240,7 @@ impl Inner {
             true => self.shared.db.sync(),
             false => Ok(()),
         });
-        self.sound(written.map_err(StoreError::from))?;
+        self.poison_on_error(written.map_err(StoreError::from))?;
         self.set_state(Arc::new(described.clone()), head.clone());
         Ok(())
     }
@@ -272,7 +272,7 @@ impl Inner {
             }
             batch.insert(&self.shared.rows, key, value);
         }
-        self.sound(batch.commit().map_err(StoreError::from))
+        self.poison_on_error(batch.commit().map_err(StoreError::from))
     }
 
     /// Whether the row is one of this partition's: a damaged snapshot must not write anything else.

@@ -50,12 +50,12 @@ impl Partition {
         let mut bytes = 0_u64;
         for row in rows() {
             items += 1;
-            bytes += self.inner.sound(read(row))?.1;
+            bytes += self.inner.poison_on_error(read(row))?.1;
         }
         let mut left_bytes = 0_u64;
         let mut last = None;
         for (left_items, row) in (0_u64..).zip(rows()) {
-            let (position, item_bytes) = self.inner.sound(read(row))?;
+            let (position, item_bytes) = self.inner.poison_on_error(read(row))?;
             if left_bytes * 2 >= bytes && last.is_some_and(|last| last < position) {
                 return Ok(Some(SplitPlan {
                     at: position,
@@ -88,7 +88,7 @@ impl Partition {
         let mut right_bytes = 0_u64;
         for row in db_snapshot.range(&self.inner.shared.rows, from..to) {
             let (_, value) = row.into_inner()?;
-            let record = self.inner.sound(record::decode_record(&value))?;
+            let record = self.inner.poison_on_error(record::decode_record(&value))?;
             right_items += 1;
             right_bytes += u64::from(record.bytes);
         }

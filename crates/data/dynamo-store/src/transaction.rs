@@ -89,11 +89,13 @@ impl Partition {
         for row in self.inner.shared.rows.prefix(&prefix) {
             let (key, value) = self
                 .inner
-                .sound(row.into_inner().map_err(StoreError::from))?;
-            let record: TxnRecord = self.inner.sound(record::decode(&value, "transaction"))?;
+                .poison_on_error(row.into_inner().map_err(StoreError::from))?;
+            let record: TxnRecord = self
+                .inner
+                .poison_on_error(record::decode(&value, "transaction"))?;
             if record.at_ms < before_ms {
                 locks.push(Lock {
-                    txn: self.inner.sound(txn_of(&key))?,
+                    txn: self.inner.poison_on_error(txn_of(&key))?,
                     at_ms: record.at_ms,
                     keys: record.keys.len(),
                 });

@@ -34,11 +34,13 @@ impl Partition {
             if keys.len() >= limit {
                 break;
             }
-            let row = self.inner.sound(row.key().map_err(StoreError::from))?;
+            let row = self
+                .inner
+                .poison_on_error(row.key().map_err(StoreError::from))?;
             let key = row.get(key_start..).unwrap_or_default();
             if position_of(key).is_some_and(|position| spec.range.contains(position)) {
                 let key = decode_key(spec, IndexRef::Table, key);
-                keys.push(self.inner.sound(key)?);
+                keys.push(self.inner.poison_on_error(key)?);
             }
         }
         Ok(keys)

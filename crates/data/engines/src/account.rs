@@ -239,7 +239,7 @@ impl EngineAccount {
     /// # Errors
     /// [`EngineError::Io`].
     pub fn write_private(&self, path: &Path, text: &str) -> Result<(), EngineError> {
-        durable::write_whole(path, text.as_bytes(), 0o600, self)
+        durable::write_atomically(path, text.as_bytes(), 0o600, self)
             .map_err(EngineError::io(format!("write {}", path.display())))
     }
 

@@ -58,7 +58,7 @@ pub struct Comparison {
     /// How many tables were too busy or too slow to compare.
     pub left_out: usize,
     /// Whether the checksums cover all tables, from the first to the last.
-    pub is_whole: bool,
+    pub is_complete: bool,
 }
 
 impl Part {
@@ -86,7 +86,7 @@ impl Checksums {
             equal: all.iter().filter(is_equal).count(),
             left_out: left_out.difference(&different).count(),
             different,
-            is_whole: self.is_from_start && self.next.is_none(),
+            is_complete: self.is_from_start && self.next.is_none(),
         }
     }
 
@@ -125,7 +125,7 @@ mod tests {
             equal: 2,
             different: ["shop.gone", "shop.late"].map(String::from).into(),
             left_out: 2,
-            is_whole: true,
+            is_complete: true,
         };
         assert_eq!(
             sums.compare(&answers.map(|a| a.map(String::from))),

@@ -33,7 +33,7 @@ pub struct RedisInstall {
 impl RedisInstall {
     /// Whether this server version has the setting `availability-zone`, which it reports to clients.
     #[must_use]
-    pub fn tells_zone(&self) -> bool {
+    pub fn reports_zone(&self) -> bool {
         self.flavour == RedisFlavour::Valkey && numbers(&self.version) >= vec![8, 1]
     }
 }
@@ -108,17 +108,17 @@ impl RedisInstall {
 
     /// Runs a Redis or Valkey executable to learn its flavour and version. The error says why it cannot be used.
     fn open(place: &Place, program: PathBuf) -> Result<RedisInstall, String> {
-        let shown = program.display();
+        let displayed = program.display();
         let text = said(place, &program).unwrap_or_default();
         let Some((flavour, version)) = parse_redis(&text) else {
             return Err(format!(
-                "{shown} does not report a version of Redis or Valkey"
+                "{displayed} does not report a version of Redis or Valkey"
             ));
         };
         // Before version 7 a server cannot deny single subcommands to its users.
         if numbers(&version) < vec![REDIS_MAJOR_MIN] {
             return Err(format!(
-                "{shown} has version {version}, but the oldest supported version is {REDIS_MAJOR_MIN}"
+                "{displayed} has version {version}, but the oldest supported version is {REDIS_MAJOR_MIN}"
             ));
         }
         Ok(RedisInstall {

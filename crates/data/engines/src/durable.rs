@@ -9,7 +9,12 @@ use crate::account::EngineAccount;
 
 /// Writes `path` atomically, by a temporary file, fsync, rename and fsync of the folder; the file belongs to `owner` and has the
 /// given mode.
-pub fn write_whole(path: &Path, bytes: &[u8], mode: u32, owner: &EngineAccount) -> io::Result<()> {
+pub fn write_atomically(
+    path: &Path,
+    bytes: &[u8],
+    mode: u32,
+    owner: &EngineAccount,
+) -> io::Result<()> {
     let mut name = path.file_name().unwrap_or_default().to_os_string();
     name.push(".tmp");
     let temporary = path.with_file_name(name);

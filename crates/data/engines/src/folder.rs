@@ -107,7 +107,7 @@ impl EngineFolder {
     }
 
     /// The host folders that must be visible inside an engine's own root file system (unpacked image).
-    pub fn shown(&self) -> [&Path; 2] {
+    pub fn visible_folders(&self) -> [&Path; 2] {
         [&self.root, &self.socket]
     }
 

@@ -112,11 +112,10 @@ impl MemcachedServer {
             lease: None,
             listen: config.listen,
             stop: Signal::Terminate,
-            view: self
-                .host
-                .install
-                .place
-                .view(&[&self.host.install.program], &self.folder.shown()),
+            view: self.host.install.place.view(
+                &[&self.host.install.program],
+                &self.folder.visible_folders(),
+            ),
         })
         .await?;
         let running = RunningMemcached {
@@ -202,9 +201,9 @@ impl RunningMemcached {
                 None => ask_stats(TcpStream::connect(self.listen).await?).await,
             }
         };
-        let asked = tokio::time::timeout(ANSWER_WAIT, asking).await;
+        let reply = tokio::time::timeout(ANSWER_WAIT, asking).await;
         let late = || io::Error::from(io::ErrorKind::TimedOut);
-        asked
+        reply
             .unwrap_or_else(|_| Err(late()))
             .inspect(|_| {
                 self.polls.fetch_add(1, Ordering::Relaxed);

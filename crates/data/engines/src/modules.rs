@@ -27,6 +27,6 @@ pub fn write_file(path: &Path, content: &[u8]) -> io::Result<()> {
 
 /// True the first time that a failure is reported for this path.
 pub fn is_news(missing: &Path) -> bool {
-    let mut told = COMPLAINTS.lock().unwrap_or_else(PoisonError::into_inner);
-    told.insert(missing.to_owned())
+    let mut reported = COMPLAINTS.lock().unwrap_or_else(PoisonError::into_inner);
+    reported.insert(missing.to_owned())
 }

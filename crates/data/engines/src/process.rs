@@ -94,7 +94,7 @@ pub struct EngineProcess {
     listen: SocketAddr,
     stop: Signal,
     exit: watch::Receiver<Option<ExitKind>>,
-    stop_asked: Arc<AtomicBool>,
+    stop_requested: Arc<AtomicBool>,
     unlimited: Option<Unlimited>,
     group: Option<PathBuf>,
     started: Instant,
@@ -139,11 +139,11 @@ impl EngineProcess {
         }
         let pid = guarded.engine_pid;
         let (mut wait, pipe) = guarded.split();
-        let (tell, exit) = watch::channel(None);
-        let stop_asked = Arc::new(AtomicBool::new(false));
+        let (sender, exit) = watch::channel(None);
+        let stop_requested = Arc::new(AtomicBool::new(false));
         let its_data = data.clone();
         let its_log = log.clone();
-        let asked = Arc::clone(&stop_asked);
+        let requested = Arc::clone(&stop_requested);
         let its_group = group.clone();
         tokio::spawn(async move {
             let guard_exit = wait.wait().await;
@@ -153,9 +153,9 @@ impl EngineProcess {
             if let Some(group) = its_group {
                 cgroup::remove(&group);
             }
-            let kind = exit_kind(guard_exit, asked.load(Ordering::SeqCst), &its_log);
+            let kind = exit_kind(guard_exit, requested.load(Ordering::SeqCst), &its_log);
             tracing::info!(data = %its_data.display(), ?kind, "an engine has ended");
-            tell.send_replace(Some(kind));
+            sender.send_replace(Some(kind));
         });
         Ok(EngineProcess {
             pid,
@@ -165,7 +165,7 @@ impl EngineProcess {
             listen,
             stop,
             exit,
-            stop_asked,
+            stop_requested,
             unlimited,
             group,
             started: Instant::now(),
@@ -255,7 +255,7 @@ impl EngineProcess {
 
     /// As [`EngineProcess::stop`], by another signal.
     pub async fn stop_by(&self, signal: Signal, within: Duration) -> Result<ExitKind, EngineError> {
-        self.stop_asked.store(true, Ordering::SeqCst);
+        self.stop_requested.store(true, Ordering::SeqCst);
         self.pipe.signal(signal);
         let ended = tokio::time::timeout(within, self.exited());
         ended.await.map_err(|_| EngineError::Timeout {
@@ -299,12 +299,12 @@ impl EngineProcess {
     }
 }
 
-fn exit_kind(exit: GuardExit, stop_asked: bool, log: &LogTail) -> ExitKind {
+fn exit_kind(exit: GuardExit, stop_requested: bool, log: &LogTail) -> ExitKind {
     match exit {
         GuardExit::LeaseLapsed => ExitKind::LeaseLapsed,
         GuardExit::NodeGone => ExitKind::NodeGone,
         GuardExit::Killed => ExitKind::Killed,
-        GuardExit::Ended(_) if stop_asked => ExitKind::Stopped,
+        GuardExit::Ended(_) if stop_requested => ExitKind::Stopped,
         other => match log.no_space() {
             Some(line) => ExitKind::NoSpace(line),
             None => ExitKind::Crashed {

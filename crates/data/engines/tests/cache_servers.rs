@@ -150,8 +150,8 @@ async fn a_replica_follows_refuses_writes_takes_over_by_hand_and_keeps_its_data(
     let within = Duration::from_secs(10);
     until("the hand-over begins", async || {
         // Retry: the primary considers a replica online only shortly after its link is up.
-        let asked = first.client().hand_over(two.config.listen, within).await;
-        asked.is_ok()
+        let reply = first.client().hand_over(two.config.listen, within).await;
+        reply.is_ok()
     })
     .await;
     until("the roles have turned", async || {

@@ -100,9 +100,9 @@ pub async fn bootstrap(server: &RunningMysql, want: &Bootstrap) -> Result<(), En
 /// Creates the superuser role. Writes nothing to the binlog if the role is complete.
 async fn make_superuser_role(server: &RunningMysql) -> Result<(), EngineError> {
     const DOING: &str = "create the master user's role";
-    let is_whole =
+    let is_complete =
         format!("SELECT 1 FROM mysql.user WHERE User = '{SUPERUSER_ROLE}' AND Grant_priv = 'Y'");
-    if !server.ask(DOING, &is_whole).await?.is_empty() {
+    if !server.ask(DOING, &is_complete).await?.is_empty() {
         return Ok(());
     }
     let privileges = master_privileges(server).await?;

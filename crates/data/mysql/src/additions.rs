@@ -95,10 +95,10 @@ pub(crate) fn own_folder(host: &MysqlHost, option: &str) -> std::io::Result<Opti
         .collect();
     let install = &host.install;
     let help = said_by(&mut install.place.command(&install.server, &arguments, &[]))?;
-    Ok(told(&help, option))
+    Ok(folder_of_option(&help, option))
 }
 
-fn told(help: &str, option: &str) -> Option<PathBuf> {
+fn folder_of_option(help: &str, option: &str) -> Option<PathBuf> {
     let mut lines = help.lines();
     let folder = lines.find_map(|line| line.strip_prefix(option)?.strip_prefix(' '))?;
     Some(PathBuf::from(folder.trim()))
@@ -113,8 +113,8 @@ mod tests {
     #[test]
     fn the_servers_own_folder_is_read_from_its_help() {
         let help = "plugin-load \nplugin-dir        /usr/lib/mysql/plugin/\nport  0\n";
-        let found = told(help, "plugin-dir").unwrap();
+        let found = folder_of_option(help, "plugin-dir").unwrap();
         assert_eq!(found, Path::new("/usr/lib/mysql/plugin"));
-        assert_eq!(told("port 0\n", "plugin-dir"), None);
+        assert_eq!(folder_of_option("port 0\n", "plugin-dir"), None);
     }
 }

@@ -45,15 +45,18 @@ const BLOCKERS: &str = "SELECT holder.processlist_id FROM performance_schema.met
 pub(crate) fn settings(
     parameters: &BTreeMap<String, String>,
 ) -> impl Iterator<Item = (String, String)> {
-    let is_asked = parameters
+    let is_requested = parameters
         .get("performance_schema")
         .is_some_and(|value| is_on(value));
-    let unused = UNUSED_SIZES.iter().filter(move |_| !is_asked).map(|name| {
-        (
-            format!("loose_performance_schema_{name}"),
-            String::from("0"),
-        )
-    });
+    let unused = UNUSED_SIZES
+        .iter()
+        .filter(move |_| !is_requested)
+        .map(|name| {
+            (
+                format!("loose_performance_schema_{name}"),
+                String::from("0"),
+            )
+        });
     let needed = [
         ("performance_schema", "ON"),
         (

@@ -23,11 +23,11 @@ pub async fn check_data(server: &RunningMysql) -> Result<u64, EngineError> {
     for row in server.ask(doing, TABLES).await? {
         let name = |column| text(std::slice::from_ref(&row), column).unwrap_or_default();
         let table = format!("{}.{}", identifier(&name("s")), identifier(&name("t")));
-        let told = server
+        let reported = server
             .ask_within(TABLE_MAX, doing, &format!("CHECK TABLE {table}"))
             .await?;
         // The last row of `CHECK TABLE` has the overall result.
-        let verdict = told
+        let verdict = reported
             .last()
             .and_then(|row| text(std::slice::from_ref(row), "Msg_text"));
         if verdict.as_deref() != Some("OK") {

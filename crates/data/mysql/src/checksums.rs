@@ -335,12 +335,12 @@ pub(crate) fn column(row: &Row, at: usize) -> String {
 }
 
 /// Maps the server's refusal of a query to `None`: the table may be locked, slow or dropped.
-fn unless_refused<T>(asked: Result<T, EngineError>) -> Result<Option<T>, EngineError> {
-    match asked {
+fn unless_refused<T>(reply: Result<T, EngineError>) -> Result<Option<T>, EngineError> {
+    match reply {
         Err(error) if error.mysql_code().is_some() => {
             tracing::info!(%error, "a table gives no checksum");
             Ok(None)
         }
-        asked => asked.map(Some),
+        reply => reply.map(Some),
     }
 }

@@ -10,7 +10,7 @@ use std::fmt::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use quorate_engines::logins::DeskAddress;
+use quorate_engines::logins::LoginServerAddress;
 use quorate_engines::logs::EngineLog;
 use quorate_engines::{EngineError, fnv1a};
 
@@ -97,7 +97,7 @@ pub struct MysqlConfig {
     /// The values that Aurora's drivers query, if the server belongs to a cluster.
     pub aurora: Option<AuroraFacts>,
     /// The node's LDAP server that verifies users' IAM tokens, if there is one.
-    pub token_desk: Option<DeskAddress>,
+    pub token_server: Option<LoginServerAddress>,
 }
 
 /// The values that AWS's Aurora client drivers query from a server.
@@ -309,13 +309,13 @@ impl MysqlConfig {
                 ),
             ]);
         }
-        if let Some(desk) = self
-            .token_desk
+        if let Some(login_server) = self
+            .token_server
             .as_ref()
             .filter(|_| additions.plugins.is_some())
         {
-            let desk = format!("{} {}", desk.port, desk.member);
-            owned.push(("loose_awsauthenticationplugin_desk", desk));
+            let login_server = format!("{} {}", login_server.port, login_server.member);
+            owned.push(("loose_awsauthenticationplugin_desk", login_server));
         }
         if let Some(aurora) = &self.aurora {
             owned.extend([

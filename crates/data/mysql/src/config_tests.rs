@@ -15,7 +15,7 @@ fn config(role: MysqlRole, parameters: &[(&str, &str)]) -> MysqlConfig {
         role,
         reads_only: false,
         aurora: Some(AuroraFacts::default()),
-        token_desk: None,
+        token_server: None,
     }
 }
 
@@ -32,16 +32,16 @@ fn what_durability_stands_on_is_not_a_users() {
         replicates: false,
         pair: Pair::Apart,
     };
-    let asked = [("sync_binlog", "0"), ("max_connections", "50")];
+    let requested = [("sync_binlog", "0"), ("max_connections", "50")];
     for (in_order, innodb_log) in [(false, "1"), (true, "2")] {
-        let text = config(writer(in_order), &asked)
+        let text = config(writer(in_order), &requested)
             .render(Flavour::Mariadb, &paths(), &Additions::default())
             .unwrap();
         let log = format!("innodb_flush_log_at_trx_commit = \"{innodb_log}\"\n");
         assert!(text.contains(&log), "{text}");
         assert!(text.contains("sync_binlog = \"1\"\n"), "{text}");
     }
-    let text = config(writer(false), &asked)
+    let text = config(writer(false), &requested)
         .render(Flavour::Mariadb, &paths(), &Additions::default())
         .unwrap();
     assert!(text.contains("max_connections = \"50\"\n"), "{text}");
@@ -108,9 +108,9 @@ fn binary_logs_go_without_a_follower_where_the_server_would_keep_them() {
 fn a_value_cannot_leave_its_line() {
     let role = MysqlRole::Reader;
     for value in ["x\ny", "a\"b", "a\\nb"] {
-        let asked = [("sql_mode", value)];
+        let requested = [("sql_mode", value)];
         assert!(
-            config(role, &asked)
+            config(role, &requested)
                 .render(Flavour::Mariadb, &paths(), &Additions::default())
                 .is_err(),
             "{value:?}"
@@ -126,11 +126,11 @@ fn a_collation_of_another_character_set_is_left_out() {
         ("latin1", "utf8mb4_bin", false),
         ("binary", "binary", true),
     ] {
-        let asked = [
+        let requested = [
             ("character_set_server", set),
             ("collation_server", collation),
         ];
-        let text = config(MysqlRole::Reader, &asked)
+        let text = config(MysqlRole::Reader, &requested)
             .render(Flavour::Mariadb, &paths(), &Additions::default())
             .unwrap();
         assert_eq!(text.contains("collation_server"), fits, "{set} {collation}");

@@ -75,9 +75,9 @@ impl MysqlInstall {
         root.check_program(&server)?;
         root.check_locales()?;
         let text = said(&place, &server);
-        let told = text.as_deref().and_then(parse_version);
-        let told = told.filter(|(is, _)| *is == flavour);
-        let (_, version) = told.ok_or_else(|| {
+        let reported = text.as_deref().and_then(parse_version);
+        let reported = reported.filter(|(is, _)| *is == flavour);
+        let (_, version) = reported.ok_or_else(|| {
             root.refuse(format!("{} does not report its version", server.display()))
         })?;
         check_age(flavour, version).map_err(|why| root.refuse(why))?;
@@ -141,8 +141,8 @@ impl MysqlInstall {
     /// [`EngineError::ServerMissing`] when the program is gone.
     pub fn poll_again(&self) -> Result<MysqlInstall, EngineError> {
         let text = said(&self.place, &self.server);
-        let told = text.as_deref().and_then(parse_version);
-        let own = told.filter(|(flavour, _)| *flavour == self.flavour);
+        let reported = text.as_deref().and_then(parse_version);
+        let own = reported.filter(|(flavour, _)| *flavour == self.flavour);
         let (_, version) = own.ok_or_else(|| missing(self.flavour))?;
         Ok(MysqlInstall {
             version,
@@ -186,8 +186,8 @@ pub fn find_mysql(
     for place in places(configured, &SERVER_PLACES) {
         let server = place.join(flavour.server());
         let text = said(&host, &server);
-        let told = text.as_deref().and_then(parse_version);
-        let Some((_, version)) = told.filter(|(is, _)| *is == flavour) else {
+        let reported = text.as_deref().and_then(parse_version);
+        let Some((_, version)) = reported.filter(|(is, _)| *is == flavour) else {
             continue;
         };
         if let Err(why) = check_age(flavour, version) {
@@ -264,8 +264,8 @@ fn said(place: &Place, program: &Path) -> Option<String> {
 /// `mysqld  Ver 8.4.2 for Linux on x86_64 (MySQL Community Server - GPL)`.
 fn parse_version(text: &str) -> Option<(Flavour, MysqlVersion)> {
     let (_, rest) = text.split_once("Ver ")?;
-    let told = rest.split_whitespace().next()?;
-    let (numbers, more) = told.split_once('-').unwrap_or((told, ""));
+    let reported = rest.split_whitespace().next()?;
+    let (numbers, more) = reported.split_once('-').unwrap_or((reported, ""));
     let flavour = if more.starts_with("MariaDB") {
         Flavour::Mariadb
     } else {

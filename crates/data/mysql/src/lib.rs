@@ -81,12 +81,12 @@ pub use events::note_disabled_events;
 pub use external::keep_external_source;
 pub use flavour::Flavour;
 pub use follow::{
-    FollowState, Source, Trouble, apply_received, apply_rest, follow, follow_state, keep_applying,
-    resume_receiving, stand_alone,
+    FollowState, FollowerError, Source, apply_received, apply_rest, follow, follow_state,
+    keep_applying, resume_receiving, stand_alone,
 };
 pub use install::{MysqlInstall, MysqlVersion, find_mysql};
 pub use log_end::{last_transaction, log_ends_before};
-pub use log_mirror::{LogMirror, LogRange, LogSize, WholeMirror};
+pub use log_mirror::{CompleteMirror, LogMirror, LogRange, LogSize};
 pub use log_numbers::number_log_apart;
 pub use log_retention::{is_log_read_by_users, keep_logs, purge_logs_beyond};
 pub use own_accounts::keep_own_accounts;

@@ -63,7 +63,7 @@ impl AdminAccount {
 
     /// A query that returns a row while the account is unchanged.
     fn question(&self) -> String {
-        let is_whole = match self.flavour {
+        let is_complete = match self.flavour {
             // Check that the account has all privileges. The lower 30 bits of `access` are those that every version has.
             Flavour::Mariadb => format!(
                 "mysql.global_priv WHERE JSON_VALUE(Priv, '$.authentication_string') = '{}' \
@@ -76,7 +76,7 @@ impl AdminAccount {
                 self.hash
             ),
         };
-        format!("SELECT 1 FROM {is_whole} AND User = '{ADMIN_USER}' AND Host = 'localhost'")
+        format!("SELECT 1 FROM {is_complete} AND User = '{ADMIN_USER}' AND Host = 'localhost'")
     }
 }
 
@@ -164,11 +164,11 @@ async fn restore_shared_accounts(
         server.run(DOING, &drop).await?;
     }
     let has = async |user: &str| {
-        let asked = format!(
+        let query = format!(
             "SELECT 1 FROM mysql.user WHERE User = {} AND Host = '%'",
             literal(user)?
         );
-        Ok::<_, EngineError>(!server.ask(DOING, &asked).await?.is_empty())
+        Ok::<_, EngineError>(!server.ask(DOING, &query).await?.is_empty())
     };
     if !has(REPLICATION_USER).await? {
         make_certified(server, REPLICATION_USER, &want.follower_subject).await?;

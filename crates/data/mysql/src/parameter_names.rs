@@ -33,8 +33,8 @@ pub(crate) fn fitting(
     };
     let mut fitting = BTreeMap::new();
     let mut lacking = Vec::new();
-    for (asked, value) in parameters {
-        let name = asked.replace('-', "_");
+    for (requested, value) in parameters {
+        let name = requested.replace('-', "_");
         let (name, value) = match name.as_str() {
             MARIADB_ISOLATION => (ISOLATION, value),
             "skip_character_set_client_handshake" => {
@@ -49,7 +49,7 @@ pub(crate) fn fitting(
                 };
                 let modes: Vec<&str> = value.split(',').map(str::trim).filter(is_known).collect();
                 if modes.is_empty() {
-                    lacking.push(asked);
+                    lacking.push(requested);
                     continue;
                 }
                 ("sql_mode", modes.join(","))
@@ -65,7 +65,7 @@ pub(crate) fn fitting(
             Flavour::Mysql => name == HANDSHAKE && version >= MysqlVersion(8, 3, 0),
         };
         if is_lacking {
-            lacking.push(asked);
+            lacking.push(requested);
         } else {
             fitting.insert(name.to_owned(), value);
         }
@@ -108,7 +108,7 @@ mod tests {
 
     #[test]
     fn a_group_for_both_flavours_gives_each_server_what_it_has() {
-        let asked = [
+        let requested = [
             ("collation_server", "utf8mb4_0900_ai_ci"),
             ("character_set_client", "utf8"),
             ("skip-character-set-client-handshake", "1"),
@@ -118,7 +118,7 @@ mod tests {
         let of = |server| {
             let (fitting, lacking) = fitting(
                 server,
-                asked
+                requested
                     .map(|(name, value)| (name.into(), value.into()))
                     .into(),
             );

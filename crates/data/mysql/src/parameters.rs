@@ -100,10 +100,10 @@ impl RunningMysql {
         let mut outcome = self.outcome.lock().await;
         outcome.refused.remove(name);
         outcome.without_effect.remove(name);
-        let asked = config.parameters.get(name).map(String::as_str);
+        let requested = config.parameters.get(name).map(String::as_str);
         let follows = config.role.follows();
         let ruled_out = match name {
-            READ_ONLY if follows && asked.is_some_and(|value| !is_on(value)) => {
+            READ_ONLY if follows && requested.is_some_and(|value| !is_on(value)) => {
                 Some("replicas and readers only read")
             }
             "collation_server" if !config.collation_fits() => {
@@ -123,15 +123,15 @@ impl RunningMysql {
             return Ok(());
         }
         let set = self
-            .set_global(name, asked.or(default_of(self.flavour(), name)))
+            .set_global(name, requested.or(default_of(self.flavour(), name)))
             .await;
         let is_given = set.as_ref().err().is_none_or(|error| {
             error.mysql_code() == Some(SET_AT_START[0])
-                && outcome.started_with.get(name).map(String::as_str) == asked
+                && outcome.started_with.get(name).map(String::as_str) == requested
         });
         if is_given
-            && let Some(asked) = asked
-            && let Some(present) = self.adjusted(name, asked).await?
+            && let Some(requested) = requested
+            && let Some(present) = self.adjusted(name, requested).await?
         {
             outcome.without_effect.insert(
                 name.to_owned(),
@@ -146,7 +146,7 @@ impl RunningMysql {
                 outcome.set_at_start.insert(name.to_owned());
             }
             Some(LOCK_WAIT_TIMEOUT) | None => return Err(error),
-            Some(_) if asked.is_none() => {
+            Some(_) if requested.is_none() => {
                 tracing::debug!(name, %error, "a parameter that is no longer set has no default")
             }
             Some(UNKNOWN_VARIABLE) if name != INIT_CONNECT => {
@@ -170,13 +170,13 @@ impl RunningMysql {
     }
 
     /// A variable's actual value, if the server adjusted the requested one; otherwise none.
-    async fn adjusted(&self, name: &str, asked: &str) -> Result<Option<String>, EngineError> {
+    async fn adjusted(&self, name: &str, requested: &str) -> Result<Option<String>, EngineError> {
         // Character sets and collations have aliases, so a different name does not mean a different value.
         if is_of_characters(name) {
             return Ok(None);
         }
         let present = self.present(name).await?;
-        Ok(present.filter(|present| is_another(present, asked)))
+        Ok(present.filter(|present| is_another(present, requested)))
     }
 
     async fn set_global(&self, name: &str, value: Option<&str>) -> Result<(), EngineError> {
@@ -264,21 +264,21 @@ mod tests {
 
     #[test]
     fn a_word_that_is_not_kept_and_a_far_number_are_other_values() {
-        for (present, asked) in [("DEFAULT", "INSTANT"), ("1024", "4096"), ("OFF", "1")] {
-            assert!(is_another(present, asked), "{present} for {asked}");
+        for (present, requested) in [("DEFAULT", "INSTANT"), ("1024", "4096"), ("OFF", "1")] {
+            assert!(is_another(present, requested), "{present} for {requested}");
         }
     }
 
     #[test]
     fn another_spelling_and_a_rounded_number_are_not() {
-        for (present, asked) in [
+        for (present, requested) in [
             ("ROW", "row"),
             ("ON", "true"),
             ("999424", "1000000"),
             ("FILE,TABLE", "TABLE,FILE"),
             ("READ-COMMITTED", "1"),
         ] {
-            assert!(!is_another(present, asked), "{present} for {asked}");
+            assert!(!is_another(present, requested), "{present} for {requested}");
         }
     }
 }

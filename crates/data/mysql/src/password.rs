@@ -181,7 +181,7 @@ mod tests {
         assert_ne!(sha2, sha2_hash("pencil"));
         let native = password_hash("pencil");
         let both = PasswordHash::parse(&format!("{sha2} {native}")).unwrap();
-        for (flavour, version, told) in [
+        for (flavour, version, reported) in [
             (
                 Flavour::Mysql,
                 MysqlVersion(9, 7, 4),
@@ -198,7 +198,7 @@ mod tests {
                 format!("BY PASSWORD '{native}'"),
             ),
         ] {
-            assert_eq!(both.identified(flavour, version), told);
+            assert_eq!(both.identified(flavour, version), reported);
         }
     }
 

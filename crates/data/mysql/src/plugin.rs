@@ -189,7 +189,10 @@ pub fn lacks_tokens(host: &MysqlHost) -> Option<String> {
         Flavour::Mariadb => &TOKENS,
         Flavour::Mysql => &TOKENS_OF_MYSQL,
     };
-    plugin.check(host).err().map(|why| plugin.told(host, &why))
+    plugin
+        .check(host)
+        .err()
+        .map(|why| plugin.warning(host, &why))
 }
 
 impl MysqlHost {
@@ -201,10 +204,13 @@ impl MysqlHost {
             Flavour::Mariadb => &AURORA,
             Flavour::Mysql if self.install.version >= AURORA_SINCE => &AURORA_OF_MYSQL,
             Flavour::Mysql => {
-                return Some(AURORA.told(self, &format!("they need MySQL {AURORA_SINCE}")));
+                return Some(AURORA.warning(self, &format!("they need MySQL {AURORA_SINCE}")));
             }
         };
-        plugin.check(self).err().map(|why| plugin.told(self, &why))
+        plugin
+            .check(self)
+            .err()
+            .map(|why| plugin.warning(self, &why))
     }
 }
 
@@ -237,7 +243,7 @@ impl Plugin {
         }
     }
 
-    fn told(&self, host: &MysqlHost, why: &str) -> String {
+    fn warning(&self, host: &MysqlHost, why: &str) -> String {
         format!(
             "{} {} runs without {}: {why}.",
             host.install.flavour, host.install.version, self.loss
@@ -302,7 +308,7 @@ pub(crate) async fn provide(
     }
     // The folder that combines all plugins needs no compatibility test: each plugin has passed its own.
     if !found.folder.is_dir()
-        && let Err(error) = fill_whole(host, &found)
+        && let Err(error) = fill_completely(host, &found)
     {
         tracing::warn!(%error, "a server starts without Quorate's plugins");
         return None;
@@ -355,7 +361,7 @@ async fn make(host: &MysqlHost, paths: &MysqlPaths, plugins: &Plugins) -> Result
     keep(&trial, &plugins.folder).map_err(failed)
 }
 
-fn fill_whole(host: &MysqlHost, plugins: &Plugins) -> io::Result<()> {
+fn fill_completely(host: &MysqlHost, plugins: &Plugins) -> io::Result<()> {
     let trial = trial_of(plugins);
     fill(host, &trial, plugins)?;
     keep(&trial, &plugins.folder)
@@ -439,12 +445,12 @@ async fn answers(
     for folder in [trial.clone(), trial.join("mysql")] {
         host.account.make_private_dir(&folder)?;
     }
-    let asked = trial.join("question.sql");
-    host.account.write_private(&asked, question)?;
+    let requested = trial.join("question.sql");
+    host.account.write_private(&requested, question)?;
     let mut command = ["/bin/sh", "-c", "exec \"$@\" <\"$0\""]
         .map(Into::into)
         .to_vec();
-    command.push(asked.into());
+    command.push(requested.into());
     command.push(host.install.server.clone().into());
     command.push("--no-defaults".into());
     command.extend(host.install.options());

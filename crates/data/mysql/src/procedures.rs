@@ -153,8 +153,8 @@ pub async fn keep_configuration(server: &RunningMysql) -> Result<(), EngineError
 
 /// The value that users have set by `rds_set_configuration`; 0 where they have set nothing.
 pub(crate) async fn configured(server: &RunningMysql, name: &str) -> Result<u64, EngineError> {
-    let asked = format!("SELECT CAST(value AS CHAR) AS value FROM {TABLE} WHERE name = '{name}'");
-    let rows = match server.ask("read the users' configuration", &asked).await {
+    let query = format!("SELECT CAST(value AS CHAR) AS value FROM {TABLE} WHERE name = '{name}'");
+    let rows = match server.ask("read the users' configuration", &query).await {
         // The settings table is missing on a replica that an earlier release created, or if a user dropped it.
         Err(error) if error.mysql_code() == Some(super::standby::NO_SUCH_TABLE) => return Ok(0),
         rows => rows?,

@@ -34,8 +34,11 @@ pub(crate) async fn repair_tables(server: &RunningMysql) -> Result<(), EngineErr
     }
     let session = server.session();
     let verdict = async |statement: String| {
-        let told = session.ask_within(TABLE_MAX, DOING, &statement).await?;
-        let last = told.last().map(std::slice::from_ref).unwrap_or_default();
+        let reported = session.ask_within(TABLE_MAX, DOING, &statement).await?;
+        let last = reported
+            .last()
+            .map(std::slice::from_ref)
+            .unwrap_or_default();
         Ok::<_, EngineError>(text(last, "Msg_text").unwrap_or_default())
     };
     for row in session.ask_within(TABLE_MAX, DOING, TABLES).await? {

@@ -225,8 +225,8 @@ async fn has_applied(
 
 /// The transactions that a server has logged.
 pub(crate) async fn transactions_of(server: &RunningMysql) -> Result<GtidSet, EngineError> {
-    let asked = server.ask_within(START_MAX, DOING, logged_by(server.flavour()));
-    let logged = text(&asked.await?, "at").unwrap_or_default();
+    let call = server.ask_within(START_MAX, DOING, logged_by(server.flavour()));
+    let logged = text(&call.await?, "at").unwrap_or_default();
     Ok(parse_transactions(server.flavour(), &logged))
 }
 

@@ -362,16 +362,19 @@ impl RunningMysql {
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Parameter`].
-    pub async fn tell_members(&self, members: &str) -> Result<(), EngineError> {
+    pub async fn set_members(&self, members: &str) -> Result<(), EngineError> {
         let mut held = self.config.lock().await;
-        let told = held.aurora.as_mut().filter(|told| told.members != members);
+        let reported = held
+            .aurora
+            .as_mut()
+            .filter(|reported| reported.members != members);
         let plugins = self.additions.plugins.as_ref();
-        let Some(told) = told.filter(|_| plugins.is_some_and(|p| p.aurora)) else {
+        let Some(reported) = reported.filter(|_| plugins.is_some_and(|p| p.aurora)) else {
             return Ok(());
         };
         let sql = format!("SET GLOBAL aurora_members = {}", literal(members)?);
         self.run("publish the list of members", &sql).await?;
-        members.clone_into(&mut told.members);
+        members.clone_into(&mut reported.members);
         Ok(())
     }
 

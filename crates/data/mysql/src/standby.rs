@@ -41,8 +41,8 @@ pub(crate) const NO_SUCH_TABLE: u16 = 1146;
 
 /// The name of the replication account for one incarnation of a standby.
 #[must_use]
-pub fn standby_user(life: &str) -> String {
-    format!("{USER_PREFIX}{:016x}", fnv1a(life.as_bytes()))
+pub fn standby_user(incarnation: &str) -> String {
+    format!("{USER_PREFIX}{:016x}", fnv1a(incarnation.as_bytes()))
 }
 
 /// A writer's semi-synchronous replication status.
@@ -132,8 +132,8 @@ pub async fn commit_once(server: &RunningMysql) -> Result<(), EngineError> {
 pub(crate) async fn briefly(
     write: impl Future<Output = Result<(), EngineError>>,
 ) -> Result<(), EngineError> {
-    let asked = tokio::time::timeout(ONCE_MAX, write);
-    asked.await.unwrap_or(Ok(()))
+    let call = tokio::time::timeout(ONCE_MAX, write);
+    call.await.unwrap_or(Ok(()))
 }
 
 /// Commits a heartbeat row. Creates the heartbeat table if it is missing, as at first or after a user dropped it.
@@ -144,7 +144,7 @@ async fn probe(server: &RunningMysql) -> Result<(), EngineError> {
             server.run(DOING, HEARTBEATS).await?;
             server.run(DOING, PROBE).await
         }
-        asked => asked,
+        requested => requested,
     }
 }
 
@@ -220,11 +220,11 @@ fn variables(server: &RunningMysql) -> (&'static str, &'static str) {
 /// Whether every commit already waits for the standby.
 pub(crate) async fn waits(server: &RunningMysql) -> Result<bool, EngineError> {
     let (timeout, enabled) = variables(server);
-    let asked = format!(
+    let query = format!(
         "SELECT 'yes' FROM DUAL WHERE @@GLOBAL.{enabled} = 1 AND @@GLOBAL.{timeout} = {}",
         forever(server)
     );
-    let rows = server.ask("query the standby's status", &asked).await?;
+    let rows = server.ask("query the standby's status", &query).await?;
     Ok(!rows.is_empty())
 }
 

@@ -24,12 +24,12 @@ const STAND_MAX: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(1);
 
 /// An RAII guard that keeps a server's process paused until it is dropped.
-struct Standing(Pid);
+struct PauseGuard(Pid);
 
-impl Standing {
-    fn begin(pid: Pid) -> io::Result<Standing> {
+impl PauseGuard {
+    fn begin(pid: Pid) -> io::Result<PauseGuard> {
         kill(pid, Signal::SIGSTOP)?;
-        let standing = Standing(pid);
+        let standing = PauseGuard(pid);
         let since = Instant::now();
         while !stands(pid)? {
             if since.elapsed() > STAND_MAX {
@@ -41,7 +41,7 @@ impl Standing {
     }
 }
 
-impl Drop for Standing {
+impl Drop for PauseGuard {
     fn drop(&mut self) {
         // A server that has ended meanwhile needs no signal.
         let _ = kill(self.0, Signal::SIGCONT);
@@ -76,7 +76,7 @@ impl RunningMysql {
         let doing = format!("copy {}", from.display());
         let _locks = self.settle_tables().await?;
         let copied = blocking(move || {
-            let _standing = Standing::begin(pid)?;
+            let _standing = PauseGuard::begin(pid)?;
             copy_tree(&from, &to, |file| is_log(&from, file))?;
             let last = log_files(&from)?.pop().unwrap_or_default();
             add_log(&from, &to, &last, fs::metadata(from.join(&last))?.len())?;

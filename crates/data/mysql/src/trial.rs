@@ -154,7 +154,7 @@ async fn start(
         },
         reads_only: false,
         aurora: None,
-        token_desk: None,
+        token_server: None,
     };
     let server = MysqlServer::new(host.clone(), paths, Limits::default());
     let running = server.launch(config, &secret()).await?;

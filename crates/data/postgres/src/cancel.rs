@@ -71,8 +71,8 @@ fn backend_of(packet: &[u8]) -> Option<i32> {
         let bytes = packet.get(at..at + 4)?;
         bytes.try_into().map(u32::from_be_bytes).ok()
     };
-    let is_whole = word(0)? as usize == packet.len() && PACKET_BYTES.contains(&packet.len());
-    if !is_whole || word(4)? != CANCEL_CODE {
+    let is_complete = word(0)? as usize == packet.len() && PACKET_BYTES.contains(&packet.len());
+    if !is_complete || word(4)? != CANCEL_CODE {
         return None;
     }
     word(8).and_then(|pid| i32::try_from(pid).ok())

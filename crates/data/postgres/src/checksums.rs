@@ -255,12 +255,12 @@ fn failed() -> impl FnOnce(tokio_postgres::Error) -> EngineError {
 }
 
 /// Maps the server's refusal of a query to `None`: the table may be locked or dropped.
-fn unless_refused<T>(asked: Result<T, tokio_postgres::Error>) -> Result<Option<T>, EngineError> {
-    match asked {
+fn unless_refused<T>(reply: Result<T, tokio_postgres::Error>) -> Result<Option<T>, EngineError> {
+    match reply {
         Err(error) if error.as_db_error().is_some() => {
             tracing::info!(error = %failed()(error), "a table gives no checksum");
             Ok(None)
         }
-        asked => asked.map(Some).map_err(failed()),
+        reply => reply.map(Some).map_err(failed()),
     }
 }

@@ -98,9 +98,12 @@ impl PostgresConfig {
         let mut owned = self.owned(paths);
         owned.extend(self.owned_while_sharing());
         if modules.in_order().next().is_some() {
-            let mut asked = self.parameters.iter();
-            let asked = asked.find(|(name, _)| name.eq_ignore_ascii_case(PRELOAD));
-            let list = preloaded(modules.in_order(), asked.map(|(_, value)| value.as_str()));
+            let mut requested = self.parameters.iter();
+            let requested = requested.find(|(name, _)| name.eq_ignore_ascii_case(PRELOAD));
+            let list = preloaded(
+                modules.in_order(),
+                requested.map(|(_, value)| value.as_str()),
+            );
             owned.insert(PRELOAD, list);
         }
         let mut settings: BTreeMap<String, &str> = BTreeMap::new();
@@ -178,13 +181,16 @@ impl PostgresConfig {
             String::from(if logical { "logical" } else { "replica" }),
         );
         for name in ["max_wal_senders", "max_replication_slots"] {
-            let asked = self
+            let requested = self
                 .parameters
                 .get(name)
                 .and_then(|value| value.parse().ok());
             owned.insert(
                 name,
-                asked.unwrap_or(0).max(REPLICATION_LINKS_MIN).to_string(),
+                requested
+                    .unwrap_or(0)
+                    .max(REPLICATION_LINKS_MIN)
+                    .to_string(),
             );
         }
         owned.insert("cluster_name", self.cluster_name.clone());

@@ -115,15 +115,15 @@ fn the_modules_are_loaded_before_what_the_user_asks_for() {
         let text = config(parameters).render(&paths(), modules).unwrap();
         parse(&text).get(PRELOAD).cloned()
     };
-    let asked = [("Shared_Preload_Libraries", "pg_stat_statements")];
+    let requested = [("Shared_Preload_Libraries", "pg_stat_statements")];
     assert_eq!(
-        preload(&asked, &both).as_deref(),
+        preload(&requested, &both).as_deref(),
         Some("\"/m/g.so\", \"/m/u.so\", pg_stat_statements")
     );
     let alone = preload(&[], &both);
     assert_eq!(alone.as_deref(), Some("\"/m/g.so\", \"/m/u.so\""));
     assert_eq!(
-        preload(&asked, &none).as_deref(),
+        preload(&requested, &none).as_deref(),
         Some("pg_stat_statements")
     );
     assert_eq!(preload(&[], &none), None);

@@ -198,15 +198,15 @@ impl PostgresInstall {
         self.bin.join(name)
     }
 
-    /// A command that runs one of the installation's programs to capture its output. The host folders in `shown` are visible to
+    /// A command that runs one of the installation's programs to capture its output. The host folders in `visible` are visible to
     /// it.
-    pub(crate) fn command(&self, name: &str, args: &[&str], shown: &[&Path]) -> Command {
-        self.place.command(&self.program(name), args, shown)
+    pub(crate) fn command(&self, name: &str, args: &[&str], visible: &[&Path]) -> Command {
+        self.place.command(&self.program(name), args, visible)
     }
 
     /// Describes the mounts with which the installation's executables run, with these host folders visible.
-    pub(crate) fn view(&self, shown: &[&Path]) -> MountView {
-        self.place.view(&[&self.program("postgres")], shown)
+    pub(crate) fn view(&self, visible: &[&Path]) -> MountView {
+        self.place.view(&[&self.program("postgres")], visible)
     }
 
     /// Where the installation is: on the host, or in an unpacked container image.

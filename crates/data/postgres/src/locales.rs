@@ -48,7 +48,7 @@ pub(crate) fn are_used(data: &Path) -> bool {
 
 /// Marks a data folder as created with the bundled locales.
 pub(crate) fn mark(data: &Path, account: &EngineAccount) -> io::Result<()> {
-    durable::write_whole(&data.join(MARK), b"1\n", 0o600, account)
+    durable::write_atomically(&data.join(MARK), b"1\n", 0o600, account)
 }
 
 /// The command prefix that makes a program find the bundled locales.

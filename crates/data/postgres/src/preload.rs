@@ -6,11 +6,11 @@ use std::path::Path;
 /// loads nothing at all of a list that it cannot read, so one like that is left out.
 pub(crate) fn preloaded<'m>(
     modules: impl Iterator<Item = &'m Path>,
-    asked: Option<&str>,
+    requested: Option<&str>,
 ) -> String {
     let quoted = |module: &Path| format!("\"{}\"", module.to_string_lossy().replace('"', "\"\""));
-    let asked = asked.map(str::trim).filter(|list| is_list(list));
-    let names = modules.map(quoted).chain(asked.map(str::to_owned));
+    let requested = requested.map(str::trim).filter(|list| is_list(list));
+    let names = modules.map(quoted).chain(requested.map(str::to_owned));
     names.collect::<Vec<_>>().join(", ")
 }
 
@@ -53,7 +53,7 @@ mod tests {
     fn the_module_comes_first_and_the_users_list_is_kept() {
         let module = Path::new("/var/lib/a \"b\"/g.so");
         let quoted = "\"/var/lib/a \"\"b\"\"/g.so\"";
-        let preloaded = |asked| preloaded([module].into_iter(), asked);
+        let preloaded = |requested| preloaded([module].into_iter(), requested);
         assert_eq!(preloaded(None), quoted);
         assert_eq!(preloaded(Some("  ")), quoted);
         let list = "pg_stat_statements, \"odd,\"\"name\" ,auto_explain";

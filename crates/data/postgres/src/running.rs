@@ -263,13 +263,13 @@ impl RunningPostgres {
     }
 
     pub(crate) async fn in_recovery(&self) -> Result<bool, EngineError> {
-        let asked = sql_error("ask whether the server recovers");
+        let requested = sql_error("ask whether the server recovers");
         let row = self
             .admin()
             .await?
             .query_one("SELECT pg_is_in_recovery()", &[])
             .await;
-        row.and_then(|row| row.try_get(0)).map_err(asked)
+        row.and_then(|row| row.try_get(0)).map_err(requested)
     }
 
     /// Signals the server as `pg_ctl promote` does; it also works before the server accepts connections.

@@ -34,7 +34,7 @@ impl PostgresHost {
     /// Describes the mounts with which PostgreSQL's executables run. They include the server's folder, its socket folder, Quorate's
     /// libraries, and the folders in `also`.
     pub(crate) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> MountView {
-        let [folder, socket] = paths.folder().shown();
+        let [folder, socket] = paths.folder().visible_folders();
         self.install
             .view(&[&[folder, socket, &self.modules], also].concat())
     }

@@ -32,11 +32,11 @@ const POLL_EVERY: Duration = Duration::from_millis(5);
 /// When the primary does not answer `within`.
 pub async fn log_to_replay(primary: &Upstream, within: Duration) -> Result<u64, EngineError> {
     const DOING: &str = "ask the primary for its last checkpoint";
-    let asked = async {
+    let request = async {
         let session = open_session(primary, DOING, "").await?;
         log_since_checkpoint(&session).await
     };
-    in_time(DOING, within, asked).await
+    in_time(DOING, within, request).await
 }
 
 impl RunningPostgres {

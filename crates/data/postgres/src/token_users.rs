@@ -22,8 +22,8 @@ pub(crate) fn token_rules(logins: &TokenLogins, force_ssl: bool, method: &str) -
     match logins {
         TokenLogins::Off => Vec::new(),
         TokenLogins::Refused => vec![refused],
-        TokenLogins::Asked {
-            desk,
+        TokenLogins::Delegated {
+            login_server,
             password_users,
         } => {
             let over = if force_ssl { "hostssl" } else { "host   " };
@@ -38,8 +38,8 @@ pub(crate) fn token_rules(logins: &TokenLogins, force_ssl: bool, method: &str) -
                 .filter(|user| can_be_named(user))
                 .map(own)
                 .collect();
-            let port = desk.port;
-            let member = &desk.member;
+            let port = login_server.port;
+            let member = &login_server.member;
             rules.push(format!(
                 "hostssl all         +{TOKEN_ROLE}  all ldap ldapserver=127.0.0.1 ldapport={port} \
                  ldapprefix=\"{BEFORE_USER}\" ldapsuffix=\"{BEFORE_MEMBER}{member}\""
@@ -65,7 +65,7 @@ fn can_be_named(user: &str) -> bool {
 /// [`EngineError::Sql`]; those of [`RunningPostgres::reload`].
 pub async fn keep_password_users(server: &RunningPostgres) -> Result<(), EngineError> {
     let mut config = server.config().await;
-    let TokenLogins::Asked { password_users, .. } = &mut config.token_logins else {
+    let TokenLogins::Delegated { password_users, .. } = &mut config.token_logins else {
         return Ok(());
     };
     let found = administrators(&*server.admin().await?, password_users).await?;
@@ -94,7 +94,7 @@ async fn administrators(
 
 #[cfg(test)]
 mod tests {
-    use quorate_engines::logins::DeskAddress;
+    use quorate_engines::logins::LoginServerAddress;
 
     use super::*;
 
@@ -105,8 +105,8 @@ mod tests {
         assert!(token_rules(&TokenLogins::Off, false, "md5").is_empty());
         assert_eq!(token_rules(&TokenLogins::Refused, false, "md5"), [REFUSED]);
         let rules = |force_ssl| {
-            let logins = TokenLogins::Asked {
-                desk: DeskAddress {
+            let logins = TokenLogins::Delegated {
+                login_server: LoginServerAddress {
                     port: 4_321,
                     member: String::from("db-A"),
                 },

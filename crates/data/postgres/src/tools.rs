@@ -49,7 +49,7 @@ pub struct PostgresTools {
     segment_bytes: Option<u64>,
 }
 
-struct Ran {
+struct ToolOutput {
     exit: GuardExit,
     said: String,
 }
@@ -262,7 +262,7 @@ impl PostgresTools {
         // Configure the folder as a primary: `pg_rewind` may first run crash recovery, which refuses standby mode.
         config.write(paths, &self.host.account, &Modules::default(), Some(false))?;
         let marked = || EngineError::io(format!("mark {}", paths.rewinding().display()));
-        durable::write_whole(&paths.rewinding(), b"", 0o600, &self.host.account)
+        durable::write_atomically(&paths.rewinding(), b"", 0o600, &self.host.account)
             .map_err(marked())?;
         let mut args: Vec<OsString> = vec!["--target-pgdata".into(), paths.data().into()];
         args.push("--source-server".into());
@@ -383,7 +383,7 @@ impl PostgresTools {
         tool: &'static str,
         args: Vec<OsString>,
         upstream: &Upstream,
-    ) -> Result<Ran, EngineError> {
+    ) -> Result<ToolOutput, EngineError> {
         let before = locales::before_command_on(&self.host, &self.paths.data())
             .map_err(EngineError::io("unpack the locales"))?;
         self.run_as(tool, tool, before, args, &upstream.tls.folders())
@@ -399,7 +399,7 @@ impl PostgresTools {
         before: Vec<OsString>,
         args: Vec<OsString>,
         also: &[&Path],
-    ) -> Result<Ran, EngineError> {
+    ) -> Result<ToolOutput, EngineError> {
         strays::wait_unlocked(self.paths.folder(), &self.paths.data()).await?;
         let log = self.paths.root().join("log").join(format!("{log}.log"));
         let (output, tail) = LogTail::open(&log, &self.host.account)?;
@@ -424,14 +424,14 @@ impl PostgresTools {
             GuardExit::Locked => Err(EngineError::AlreadyServed {
                 data: self.paths.data(),
             }),
-            exit => Ok(Ran {
+            exit => Ok(ToolOutput {
                 exit,
                 said: tail.read(),
             }),
         }
     }
 
-    fn failure(&self, tool: &'static str, ran: Ran) -> EngineError {
+    fn failure(&self, tool: &'static str, ran: ToolOutput) -> EngineError {
         if ran.said.contains(NO_SPACE) {
             return EngineError::NoSpace {
                 data: self.paths.data(),

@@ -11,7 +11,7 @@ use crate::config::{Config, Role};
 use crate::failure::{Failure, Result};
 use crate::host::{Account, Host, PasswordMethod};
 use crate::peer::Peer;
-use crate::pool::{Lease, Login, Pool, Pooled, Standing};
+use crate::pool::{Lease, Login, Pool, Pooled, ServerStatus};
 use crate::registry::{Client, Registry};
 
 /// Timeout for a client's login, and for the proxy's own at a server.
@@ -183,10 +183,10 @@ impl<S: Server> Shared<S> {
                 let mut server = lease.server.clone();
                 tokio::select! {
                     attempt = Box::pin(self.fill(&mut lease, &mut first_refusal)) => attempt?,
-                    () = server.falls_to(Standing::Retiring) => {}
+                    () = server.falls_to(ServerStatus::Retiring) => {}
                 }
             }
-            if lease.is_connected() && lease.server.standing() == Standing::Target {
+            if lease.is_connected() && lease.server.standing() == ServerStatus::Target {
                 return Ok(lease);
             }
             if began.elapsed() >= limit {

@@ -168,16 +168,16 @@ impl State {
         if pages == 0 {
             return Ok(());
         }
-        let heir = if pages > FREED_MAX {
-            let heir = self.add_inode(unit, orphan())?;
-            self.dying.push(heir);
-            Some(heir)
+        let successor = if pages > FREED_MAX {
+            let successor = self.add_inode(unit, orphan())?;
+            self.dying.push(successor);
+            Some(successor)
         } else {
             None
         };
         let overlapping: Vec<_> = self.inode(ino)?.extents.overlapping(from, to).collect();
         for (first, extent) in overlapping {
-            self.unmap_extent(unit, ino, (first, extent), (from, to), heir)?;
+            self.unmap_extent(unit, ino, (first, extent), (from, to), successor)?;
         }
         let inode = self.inode_mut(ino)?;
         inode.pages_lost += 1;
@@ -195,7 +195,7 @@ impl State {
         ino: u64,
         (first, extent): (u64, Extent),
         (from, to): (u64, u64),
-        heir: Option<u64>,
+        successor: Option<u64>,
     ) -> Result<(), FsError> {
         let end = first + extent.len;
         let cut = from.max(first);
@@ -221,8 +221,8 @@ impl State {
         if rest.len > 0 {
             self.keep_part(unit, ino, cut_end, rest, row.take(), &old)?;
         }
-        match heir {
-            Some(heir) => self.keep_part(unit, heir, cut, lost, row.take(), &old)?,
+        match successor {
+            Some(successor) => self.keep_part(unit, successor, cut, lost, row.take(), &old)?,
             None => self.free_pages(unit, lost),
         }
         if let Some(row) = row {

@@ -222,17 +222,17 @@ impl Pages for Overlay {
         let mut found = vec![zeros(self.page_bytes); pages.len()];
         let layers = self.layers();
         let of_base = |base: &Base| (base.pages.clone(), Vec::new(), Vec::new());
-        let mut asked: Vec<_> = layers.bases.iter().map(of_base).collect();
+        let mut requested: Vec<_> = layers.bases.iter().map(of_base).collect();
         for (at, page) in pages.iter().enumerate() {
             if let Some(own) = layers.own.read(page.0)? {
                 found[at] = own;
             } else if let Some((base, page)) = layers.locate(*page) {
-                asked[base].1.push(at);
-                asked[base].2.push(page);
+                requested[base].1.push(at);
+                requested[base].2.push(page);
             }
         }
         drop(layers);
-        for (base, places, ids) in asked.into_iter().filter(|(_, _, ids)| !ids.is_empty()) {
+        for (base, places, ids) in requested.into_iter().filter(|(_, _, ids)| !ids.is_empty()) {
             for (at, page) in places.into_iter().zip(base.read_many(&ids)?) {
                 found[at] = page;
             }

@@ -18,7 +18,7 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 const OPERATIONS: usize = 250;
-const LIVES: usize = 4;
+const INCARNATIONS: usize = 4;
 const OWNER: Owner = Owner { uid: 0, gid: 0 };
 /// Large files make truncations that free their pages in several write batches.
 const SIZE_MAX: u64 = 3_000_000;
@@ -336,8 +336,8 @@ impl World {
         // Before the first write batch there is no file system.
         let points: Vec<usize> = points.into_iter().filter(|at| *at > 0).collect();
         let at = *points.choose(&mut self.random).unwrap();
-        let mut told = self.story.iter().rev();
-        let mut model = told.find(|(from, _)| *from <= at).unwrap().1.clone();
+        let mut reported = self.story.iter().rev();
+        let mut model = reported.find(|(from, _)| *from <= at).unwrap().1.clone();
         model.reap(&[]);
         (self.pages.after(at), model)
     }
@@ -347,7 +347,7 @@ fn run(seed: u64) {
     println!("seed {seed}");
     let pages = MemoryPages::new(4096, 20_000);
     let mut world = World::new(seed, pages, Model::new());
-    for life in 0..LIVES as u64 {
+    for incarnation in 0..INCARNATIONS as u64 {
         for _ in 0..OPERATIONS {
             world.step();
         }
@@ -358,7 +358,7 @@ fn run(seed: u64) {
             model.assert_is(&fs);
         }
         let (pages, model) = world.crash();
-        world = World::new(seed + 1_000 * (life + 1), pages, model);
+        world = World::new(seed + 1_000 * (incarnation + 1), pages, model);
         world.model.assert_is(&world.fs);
     }
 }

@@ -304,10 +304,10 @@ fn after_another_writer_took_over_every_write_fails() {
         return;
     }
     let place = Place::empty();
-    let told = std::sync::Arc::new(std::sync::atomic::AtomicU32::new(0));
-    let tells = told.clone();
+    let reported = std::sync::Arc::new(std::sync::atomic::AtomicU32::new(0));
+    let counter = reported.clone();
     place.file_system().on_failure(move |_| {
-        tells.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
+        counter.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
     });
     let file = File::create(place.path().join("file")).unwrap();
     place.pages.refuse(Some(quorate_volume::PagesError::Fenced));
@@ -316,7 +316,7 @@ fn after_another_writer_took_over_every_write_fails() {
         assert_eq!(failed.raw_os_error(), Some(nix::errno::Errno::EIO as i32));
     }
     assert!(file.sync_all().is_err());
-    wait_for(|| told.load(std::sync::atomic::Ordering::SeqCst) == 1);
+    wait_for(|| reported.load(std::sync::atomic::Ordering::SeqCst) == 1);
     place.pages.refuse(None);
     assert!(
         file.write_at(b"x", 0).is_err(),

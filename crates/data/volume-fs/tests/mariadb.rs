@@ -171,7 +171,7 @@ impl Engine {
             socket,
         };
         let deadline = Instant::now() + Duration::from_secs(120);
-        let told = || fs::read_to_string(&log).unwrap();
+        let text = || fs::read_to_string(&log).unwrap();
         while !engine
             .client()
             .args(["-e", "select 1"])
@@ -184,13 +184,13 @@ impl Engine {
                 engine.process.try_wait().unwrap().is_none(),
                 "{} ended: {}",
                 program.server,
-                told()
+                text()
             );
             assert!(
                 Instant::now() < deadline,
                 "{} does not start: {}",
                 program.server,
-                told()
+                text()
             );
             std::thread::sleep(Duration::from_millis(50));
         }
@@ -251,17 +251,17 @@ fn check(engine: &Engine) {
     let deadline = Instant::now() + Duration::from_secs(60);
     loop {
         let own = engine.program.own_tables;
-        let told = engine.sql(&format!(
+        let text = engine.sql(&format!(
             "check table accounts, moves extended; check table {own} extended"
         ));
-        if told.lines().all(|line| line.ends_with("\tstatus\tOK")) {
+        if text.lines().all(|line| line.ends_with("\tstatus\tOK")) {
             break;
         }
         let unpurged = |line: &str| line.contains("\tWarning\t") && line.contains("info_bits=32");
-        let sound = |line: &str| line.ends_with("\tstatus\tOK") || unpurged(line);
+        let is_intact = |line: &str| line.ends_with("\tstatus\tOK") || unpurged(line);
         assert!(
-            told.lines().all(sound) && Instant::now() < deadline,
-            "{told}"
+            text.lines().all(is_intact) && Instant::now() < deadline,
+            "{text}"
         );
         std::thread::sleep(Duration::from_millis(100));
     }

@@ -7,7 +7,7 @@ use quorate_base::UnixMillis;
 
 use crate::protocol::{
     Adopt, Append, Complete, CutHistory, GroupIndex, Lsn, MembershipEpoch, PageId, Pull, Record,
-    Refusal, Sealed, SegmentId, Speaker, VolumeId,
+    Refusal, Sealed, SegmentId, VolumeId, WriterEpochs,
 };
 
 /// The RPC that appends records: takes `AppendTo`, and returns a `Reached` for each named copy.
@@ -68,7 +68,7 @@ pub(crate) type Reached = Result<Lsn, SegmentError>;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct SealOf {
     pub(crate) segment: SegmentId,
-    pub(crate) speaker: Speaker,
+    pub(crate) epochs: WriterEpochs,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

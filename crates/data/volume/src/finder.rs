@@ -85,13 +85,13 @@ impl Finder {
 
     /// Collects the segments' statuses: at least one from each group that responds.
     pub(crate) async fn statuses(&self) -> Vec<(SegmentId, SegmentStatus)> {
-        let mut asked = JoinSet::new();
+        let mut calls = JoinSet::new();
         for (index, group) in &self.layout.groups {
             for (copy, place) in &group.places {
                 let caller = self.caller.clone();
                 let place = place.clone();
                 let segment = self.segment(*index, *copy);
-                asked.spawn(async move {
+                calls.spawn(async move {
                     let call =
                         caller.call(&place.node, place.address, STATUS, &segment, CALL_TIMEOUT);
                     let status: Option<SegmentStatus> = call.await.ok().flatten();
@@ -102,7 +102,7 @@ impl Finder {
         let mut answers = Vec::new();
         let mut heard = BTreeSet::new();
         loop {
-            let next = asked.join_next();
+            let next = calls.join_next();
             let answer = if heard.len() < self.layout.groups.len() {
                 next.await
             } else {

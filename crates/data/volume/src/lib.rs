@@ -23,7 +23,7 @@ mod view;
 mod writer;
 
 pub use calls::{ListedPages, SegmentError, SegmentStatus};
-pub use host::{Birth, Fork, HostError, SegmentHost};
+pub use host::{Fork, HostError, SegmentHost, SegmentInit};
 pub use layout::{FORMAT_2, GroupLayout, Layout, Place, VOLUME_FORMAT};
 pub use pages::{Content, PageWrite, Pages, PagesError, Point};
 pub use view::VolumeView;

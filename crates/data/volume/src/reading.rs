@@ -161,16 +161,16 @@ impl Reading {
         let mut why = String::from("no segment has everything that was written");
         let patience = HEDGE_AFTER + HEDGE_PER_PAGE * pages.len().min(PAGES_MAX) as u32;
         let mut rest = copies.iter();
-        let mut asked = tokio::task::JoinSet::new();
+        let mut calls = tokio::task::JoinSet::new();
         let mut next = rest.next();
         loop {
             if let Some((segment, place)) = next.take() {
-                asked.spawn(self.ask(segment, place, pages, point));
+                calls.spawn(self.ask(segment, place, pages, point));
             }
-            if asked.is_empty() {
+            if calls.is_empty() {
                 return Err(why);
             }
-            let answer = tokio::time::timeout(patience, asked.join_next());
+            let answer = tokio::time::timeout(patience, calls.join_next());
             match answer.await {
                 Ok(Some(Ok((_, Ok(read))))) => return Ok(read),
                 Ok(Some(Ok((copy, Err(e))))) => {

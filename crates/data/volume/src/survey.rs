@@ -26,17 +26,17 @@ impl Finder {
         if highest_vdl(&answers) > known {
             return None;
         }
-        let of_group = |(group, told): (&GroupIndex, &Vec<Sealed>)| (*group, told.len());
+        let of_group = |(group, reported): (&GroupIndex, &Vec<Sealed>)| (*group, reported.len());
         tracing::debug!(answers = ?answers.iter().map(of_group).collect::<Vec<_>>(), "a volume was surveyed");
-        let told = answers.iter();
-        let told = told.map(|(group, told)| (*group, told.iter().collect()));
-        Some(find(&told.collect()))
+        let reported = answers.iter();
+        let reported = reported.map(|(group, reported)| (*group, reported.iter().collect()));
+        Some(find(&reported.collect()))
     }
 
     /// Queries the segments once for their records and state. Waits for a read quorum of each protection group, and briefly for
     /// further responses.
     async fn ask(&self) -> Option<Answers> {
-        let mut asked = JoinSet::new();
+        let mut calls = JoinSet::new();
         for (index, group) in &self.layout.groups {
             for copy in group.membership.sets.first()? {
                 let Some(place) = group.places.get(copy).cloned() else {
@@ -48,7 +48,7 @@ impl Finder {
                     segment: self.segment(group, *copy),
                     membership: self.layout.groups[index].membership.epoch,
                 };
-                asked.spawn(async move {
+                calls.spawn(async move {
                     let call =
                         caller.call(&place.node, place.address, SURVEY, &question, CALL_TIMEOUT);
                     let answer: SealAnswer = call.await.ok()?;
@@ -59,7 +59,7 @@ impl Finder {
         let mut answers = Answers::new();
         loop {
             let is_enough = |group| answers.get(group).is_some_and(|a| a.len() >= READ_QUORUM);
-            let next = asked.join_next();
+            let next = calls.join_next();
             let answer = if self.layout.groups.keys().all(is_enough) {
                 let in_time = tokio::time::timeout(MORE_ANSWERS, next).await;
                 match in_time.ok().flatten() {
@@ -69,14 +69,17 @@ impl Finder {
             } else {
                 next.await?
             };
-            if let Some((group, told)) = answer.ok().flatten() {
-                answers.entry(group).or_default().push(told);
+            if let Some((group, reported)) = answer.ok().flatten() {
+                answers.entry(group).or_default().push(reported);
             }
         }
     }
 }
 
 fn highest_vdl(answers: &Answers) -> Lsn {
-    let vdls = answers.values().flatten().map(|told| told.complete.vdl);
+    let vdls = answers
+        .values()
+        .flatten()
+        .map(|reported| reported.complete.vdl);
     vdls.max().unwrap_or_default()
 }

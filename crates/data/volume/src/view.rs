@@ -41,13 +41,13 @@ pub struct VolumeView {
     finder: Arc<Finder>,
     renewing: AbortHandle,
     /// The read-ahead cache for page-by-page reads; none if pages are read in bulk.
-    memory: Option<Memory>,
+    memory: Option<ReadAheadCache>,
     /// Whether dropping the read view releases its retained page versions at once, instead of letting the hold expire.
     releases: bool,
 }
 
 /// A volume snapshot's read-ahead cache. It never goes stale, because the snapshot's LSN is fixed.
-struct Memory {
+struct ReadAheadCache {
     cache: Mutex<PageCache>,
     ahead: ReadAhead,
 }
@@ -168,7 +168,7 @@ impl VolumeView {
     /// Enables read-ahead, with so many bytes of pages in memory.
     #[must_use]
     pub fn reading_ahead(mut self, cache_bytes: usize) -> VolumeView {
-        self.memory = Some(Memory {
+        self.memory = Some(ReadAheadCache {
             cache: Mutex::new(PageCache::new(cache_bytes / self.reading.page_bytes())),
             ahead: ReadAhead::default(),
         });
@@ -271,11 +271,11 @@ impl VolumeView {
 
     /// Reads pages as of the snapshot's LSN.
     fn read_pages(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
-        let Some(Memory { cache, ahead }) = &self.memory else {
+        let Some(ReadAheadCache { cache, ahead }) = &self.memory else {
             return self.read_from_segments(pages);
         };
         let cache = || cache.lock().expect("no holder panics");
-        let memory = |poll: &mut dyn FnMut(&mut PageCache)| poll(&mut cache());
+        let memory = |with_cache: &mut dyn FnMut(&mut PageCache)| with_cache(&mut cache());
         let polled = ahead.poll(pages, self.reading.sizes(), memory);
         let mut found = polled.found;
         let mut wanted: Vec<PageId> = polled.missing.iter().map(|i| pages[*i]).collect();

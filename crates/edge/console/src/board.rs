@@ -34,8 +34,8 @@ impl Board {
                 return false;
             }
             // Serialized JSON has no line breaks, so a user's text cannot end the server-sent event early.
-            let told = serde_json::json!({"key": key, "at": UnixMillis::now(), "value": &value});
-            let event = Bytes::from(format!("data: {told}\n\n"));
+            let body = serde_json::json!({"key": key, "at": UnixMillis::now(), "value": &value});
+            let event = Bytes::from(format!("data: {body}\n\n"));
             parts.insert(key.to_owned(), Arc::new(Part { value, event }));
             true
         });

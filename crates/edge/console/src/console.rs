@@ -350,8 +350,8 @@ impl BrowserPages for Console {
                 .await
                 .unwrap_or_else(|refusal| {
                     let (status, code) = refusal.status_and_code();
-                    let told = json!({"code": code, "message": refusal.to_string()});
-                    json_answer(status, &told).map(PageBody::Whole)
+                    let reported = json!({"code": code, "message": refusal.to_string()});
+                    json_answer(status, &reported).map(PageBody::Whole)
                 })
         })
     }

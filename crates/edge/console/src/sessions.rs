@@ -11,8 +11,8 @@ use sha2::{Digest, Sha256};
 
 use crate::refusal::Refusal;
 
-pub(crate) const TICKET_LIFE: Duration = Duration::from_secs(300);
-const SESSION_LIFE: Duration = Duration::from_secs(12 * 3_600);
+pub(crate) const TICKET_TTL: Duration = Duration::from_secs(300);
+const SESSION_TTL: Duration = Duration::from_secs(12 * 3_600);
 /// Maximum tickets, and maximum sessions. Beyond it the oldest is evicted.
 const GRANTS_MAX: usize = 256;
 
@@ -47,13 +47,13 @@ pub(crate) struct Sessions<K> {
 impl<K: Clone> Sessions<K> {
     /// Issues a one-time console login ticket for the holder of an access key.
     pub(crate) fn issue(&mut self, access_key: K, now: Instant) -> String {
-        self.tickets.grant(access_key, now + TICKET_LIFE)
+        self.tickets.grant(access_key, now + TICKET_TTL)
     }
 
     /// Redeems a one-time ticket for a session token.
     pub(crate) fn open(&mut self, ticket: &str, now: Instant) -> Result<String, Refusal> {
         match self.tickets.0.remove(&digest(ticket)) {
-            Some((until, key)) if now < until => Ok(self.sessions.grant(key, now + SESSION_LIFE)),
+            Some((until, key)) if now < until => Ok(self.sessions.grant(key, now + SESSION_TTL)),
             _ => Err(Refusal::TicketExpired),
         }
     }
@@ -89,11 +89,11 @@ mod tests {
         let session = all.open(&ticket, now).unwrap();
         assert_eq!(all.open(&ticket, now), Err(Refusal::TicketExpired));
         assert_eq!(
-            all.open(&late, now + TICKET_LIFE),
+            all.open(&late, now + TICKET_TTL),
             Err(Refusal::TicketExpired)
         );
         assert_eq!(all.access_key(&session, now).unwrap(), "key");
-        assert!(all.access_key(&session, now + SESSION_LIFE).is_err());
+        assert!(all.access_key(&session, now + SESSION_TTL).is_err());
         assert!(all.is_any_open(now));
         all.close(&session);
         assert!(all.access_key(&session, now).is_err() && !all.is_any_open(now));

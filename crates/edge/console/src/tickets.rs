@@ -11,7 +11,7 @@ use quorate_wire::service::{Answer, Call, Service};
 use quorate_wire::sigv4::session_token;
 
 use crate::console::{Console, VIEW, json_answer};
-use crate::sessions::TICKET_LIFE;
+use crate::sessions::TICKET_TTL;
 
 /// The service that the call is signed for.
 pub const SIGNING_NAME: &str = "quorate-console";
@@ -42,13 +42,13 @@ impl Service for Console {
         let ticket = Ticket {
             ticket: self
                 .issue_ticket((call.access_key, session_token(&call.target, &call.headers))),
-            valid_s: TICKET_LIFE.as_secs(),
+            valid_s: TICKET_TTL.as_secs(),
         };
         Box::pin(std::future::ready(json_answer(StatusCode::OK, &ticket)))
     }
 
     fn refuse(&self, _: &str, error: &FrontDoorError) -> Response<Bytes> {
-        let told = json!({"__type": error.code, "message": error.message});
-        json_answer(error.status, &told)
+        let body = json!({"__type": error.code, "message": error.message});
+        json_answer(error.status, &body)
     }
 }

@@ -332,9 +332,9 @@ impl Config {
     }
 
     fn own_ranges(&self) -> impl Iterator<Item = AddressRange> {
-        let asked_nothing =
+        let is_unset =
             self.endpoint_address == ENDPOINT_ADDRESS && self.endpoint_ports == ENDPOINT_PORTS;
-        let default = || asked_nothing.then_some(OWN_ADDRESSES).into_iter().collect();
+        let default = || is_unset.then_some(OWN_ADDRESSES).into_iter().collect();
         let ranges: Vec<AddressRange> = self.endpoint_addresses.clone().unwrap_or_else(default);
         ranges.into_iter()
     }

@@ -49,11 +49,11 @@ pub fn family(root: i32) -> Vec<i32> {
 
 /// Signals a process and all its descendants, and repeats until no new descendant appears.
 pub fn signal_family(root: i32, signal: Signal) {
-    let mut told = std::collections::BTreeSet::new();
+    let mut reported = std::collections::BTreeSet::new();
     loop {
         let fresh: Vec<i32> = family(root)
             .into_iter()
-            .filter(|pid| told.insert(*pid))
+            .filter(|pid| reported.insert(*pid))
             .collect();
         if fresh.is_empty() {
             return;

@@ -8,7 +8,7 @@ use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
-use quorate_gateway::front_door::DoorTls;
+use quorate_gateway::front_door::ListenerTls;
 use quorate_region::api_certificate::{ApiCertificate, is_signable};
 
 use crate::config::Config;
@@ -69,7 +69,7 @@ impl CertificateFiles {
     /// Loads the certificate files into the listener unless their content equals `in_use`. Returns that content.
     pub fn install(
         &self,
-        door: &DoorTls,
+        listener: &ListenerTls,
         in_use: Option<&ApiCertificate>,
     ) -> anyhow::Result<ApiCertificate> {
         let read = ApiCertificate {
@@ -77,7 +77,8 @@ impl CertificateFiles {
             key_pem: read_pem(&self.key)?,
         };
         if in_use != Some(&read) {
-            door.install(&read.chain_pem, &read.key_pem)
+            listener
+                .install(&read.chain_pem, &read.key_pem)
                 .with_context(|| {
                     format!(
                         "cannot use {} with {}",
@@ -91,8 +92,9 @@ impl CertificateFiles {
 
     /// The certificate's expiration time. Fails if a gateway could not use the files.
     pub fn expiry(&self) -> anyhow::Result<UnixMillis> {
-        let chain =
-            crate::ca_bundle::certificates(&self.install(&DoorTls::default(), None)?.chain_pem)?;
+        let chain = crate::ca_bundle::certificates(
+            &self.install(&ListenerTls::default(), None)?.chain_pem,
+        )?;
         let (_, first) =
             x509_parser::parse_x509_certificate(chain.first().context("there is no certificate")?)?;
         Ok(UnixMillis(

@@ -27,7 +27,7 @@ const KEY_FILE_BYTES_MAX: u64 = 4_096;
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct ArchiveEncryption {
     pub(crate) key: Key,
-    /// The region's CA and first access key (an [`Office`]), encrypted and hex-encoded.
+    /// The region's CA and first access key ([`FounderSecrets`]), encrypted and hex-encoded.
     office: String,
     /// The region's previous archive keys. Objects may still be encrypted with them.
     #[serde(default)]
@@ -53,13 +53,13 @@ impl ArchiveEncryption {
 
 /// The secrets that only a region's founding host has: its CA and its first access key.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Office {
+pub(crate) struct FounderSecrets {
     pub(crate) ca: CertificateAuthority,
     pub(crate) credentials: Option<Credentials>,
 }
 
-impl Office {
-    pub(crate) fn open(catalog: &Draft, key: &Key) -> anyhow::Result<Office> {
+impl FounderSecrets {
+    pub(crate) fn open(catalog: &Draft, key: &Key) -> anyhow::Result<FounderSecrets> {
         let encryption: Option<ArchiveEncryption> = catalog.read(ArchiveEncryption::ID)?;
         let encrypted = encryption
             .context("the catalog's copy has no certificate authority")?
@@ -82,7 +82,7 @@ pub async fn open_ca(catalog: &Catalog, key: &Key) -> anyhow::Result<Certificate
         encryption.is_some_and(|encryption| encryption.record.key == key.derive(FOR_CATALOG)),
         "it is not this region's key"
     );
-    Ok(Office::open(&Draft::of(catalog.view()), key)?.ca)
+    Ok(FounderSecrets::open(&Draft::of(catalog.view()), key)?.ca)
 }
 
 /// Reads a key file.
@@ -99,7 +99,7 @@ pub fn read_key(path: &Path) -> anyhow::Result<Key> {
 
 /// Has a region encrypt its catalog backups with the data folder's archive key, which is made if it is missing.
 pub async fn protect(layout: &Layout, region: &GatewayRegion) -> anyhow::Result<()> {
-    let office = Office {
+    let office = FounderSecrets {
         ca: load_ca(layout, region.name())?,
         // The first access key may be missing, since only `up` creates one.
         credentials: layout.credentials().ok(),

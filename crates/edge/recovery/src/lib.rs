@@ -24,5 +24,5 @@ pub use key::{KeyState, close_key, key_state, open_ca, protect, read_key};
 pub use objects::{fetch_backup, verify_backup};
 pub use restore::{Restoration, RestoreOptions, lay_out};
 pub use scrub::scrub_archive;
-pub use services::{Listed, Outlook};
+pub use services::{Listed, ResourceRecovery};
 pub use survive::Survival;

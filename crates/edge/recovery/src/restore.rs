@@ -26,9 +26,9 @@ use crate::copy::{CatalogCopy, choose_histories};
 use crate::encryption::keys_of_copies;
 use crate::fence::{GAP, issue, shut_out};
 use crate::history::ArchiveHistory;
-use crate::key::Office;
+use crate::key::FounderSecrets;
 use crate::objects::probe;
-use crate::services::{Outlook, outlooks};
+use crate::services::{ResourceRecovery, outlooks};
 
 const STAGE: &str = "restoring";
 /// The entries that a data folder may contain and still count as empty for a restore.
@@ -71,7 +71,7 @@ pub struct Restoration {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_hosts: bool,
     /// The expected recovery outcome of each resource.
-    pub resources: Vec<Outlook>,
+    pub resources: Vec<ResourceRecovery>,
 }
 
 fn note_of(layout: &Layout, region: &RegionName) -> PathBuf {
@@ -98,7 +98,7 @@ impl Restoration {
 struct Plan {
     restoration: Restoration,
     catalog: Draft,
-    office: Office,
+    office: FounderSecrets,
     map: RegionMap,
     directory: Directory,
 }
@@ -264,7 +264,7 @@ impl Plan {
                 has_hosts: !options.hosts.is_empty(),
                 resources,
             },
-            office: Office::open(&catalog, &options.key)?,
+            office: FounderSecrets::open(&catalog, &options.key)?,
             catalog,
             map,
             directory,

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use quorate_control::{
-    Archived, AwaitedNodes, CatalogError, Comeback, DiskStamp, Draft, Fate, Leaving, Link, Record,
-    Recoverable,
+    Archived, AwaitedNodes, CatalogError, DiskStamp, Draft, Leaving, Link, Record, Recoverable,
+    RecoveryPlan, RestoreProgress,
 };
 
 use crate::key::ArchiveEncryption;
@@ -52,15 +52,15 @@ pub struct Listed {
 
 /// One resource's expected recovery outcome, with its kind.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Outlook {
+pub struct ResourceRecovery {
     /// The resource's kind, as in `instance`.
     pub kind: String,
     /// The expected outcome of the recovery.
     #[serde(flatten)]
-    pub fate: Fate,
+    pub fate: RecoveryPlan,
 }
 
-impl Outlook {
+impl ResourceRecovery {
     pub(crate) fn service(&self) -> Option<Service> {
         SERVICES
             .into_iter()
@@ -68,21 +68,21 @@ impl Outlook {
     }
 
     /// The resource's recovery progress.
-    pub fn comeback(&self, catalog: &Draft) -> Result<Comeback, CatalogError> {
-        let unknown = Ok(Comeback::Failed(None));
+    pub fn progress(&self, catalog: &Draft) -> Result<RestoreProgress, CatalogError> {
+        let unknown = Ok(RestoreProgress::Failed(None));
         self.service()
-            .map_or(unknown, |service| service.comeback(catalog, &self.fate.id))
+            .map_or(unknown, |service| service.progress(catalog, &self.fate.id))
     }
 }
 
 /// Runs one recovery step for each service, and collects the expected outcome of each resource.
 pub(crate) fn outlooks(
-    mut step: impl FnMut(Service) -> Result<Vec<Fate>, CatalogError>,
-) -> Result<Vec<Outlook>, CatalogError> {
+    mut step: impl FnMut(Service) -> Result<Vec<RecoveryPlan>, CatalogError>,
+) -> Result<Vec<ResourceRecovery>, CatalogError> {
     let mut all = Vec::new();
     for service in SERVICES {
         let fates = step(service)?.into_iter();
-        all.extend(fates.map(|fate| Outlook {
+        all.extend(fates.map(|fate| ResourceRecovery {
             kind: service.kind().to_owned(),
             fate,
         }));

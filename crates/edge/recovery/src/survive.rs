@@ -22,10 +22,10 @@ use quorate_region::{Directory, Identity, PeerRole};
 
 use crate::fence::{GAP, directory_in, issue, shut_out};
 use crate::history::ArchiveHistory;
-use crate::services::{Outlook, outlooks};
+use crate::services::{ResourceRecovery, outlooks};
 
 /// Timeout for checking whether the supposedly lost zones still respond.
-const LIFE_SIGN_WAIT: Duration = Duration::from_secs(3);
+const LIVENESS_WAIT: Duration = Duration::from_secs(3);
 
 /// The plan for recovering a region from its one surviving zone, for the nodes in one data folder.
 pub struct Survival {
@@ -39,7 +39,7 @@ pub struct Survival {
     /// The lost nodes, which are fenced permanently.
     pub lost: BTreeSet<NodeId>,
     /// The expected recovery outcome of each resource; empty on a host without the surviving zone's catalog voter.
-    pub resources: Vec<Outlook>,
+    pub resources: Vec<ResourceRecovery>,
 }
 
 impl Survival {
@@ -73,7 +73,7 @@ impl Survival {
         );
         let region = GatewayRegion::follow(layout, &zone.region())?;
         if let Ok(Ok(sessions)) =
-            tokio::time::timeout(LIFE_SIGN_WAIT, region.remote.sessions()).await
+            tokio::time::timeout(LIVENESS_WAIT, region.remote.sessions()).await
         {
             let leader = sessions.leader;
             ensure!(

@@ -41,8 +41,8 @@ impl WindowHour {
         weekly: Option<&str>,
         minutes: u64,
     ) -> (String, String) {
-        let or_default = |asked: Option<&str>, from: u64, around: u64| {
-            asked.map_or_else(
+        let or_default = |requested: Option<&str>, from: u64, around: u64| {
+            requested.map_or_else(
                 || {
                     Span {
                         from,

@@ -39,9 +39,9 @@ async fn load(trios: &[Trio], clients: usize, time: Duration) {
             while started.elapsed() < time {
                 n += 1;
                 let command = format!("c{client}k{}={:0>200}", n % 50, n);
-                let asked = Instant::now();
+                let sent_at = Instant::now();
                 group.propose(command.into_bytes(), CALL).await.unwrap();
-                own.push(asked.elapsed());
+                own.push(sent_at.elapsed());
                 done.fetch_add(1, Ordering::Relaxed);
             }
             latencies.lock().unwrap().extend(own);
@@ -66,8 +66,8 @@ async fn load(trios: &[Trio], clients: usize, time: Duration) {
 
 #[tokio::main(worker_threads = 2)]
 async fn main() {
-    let asked: Vec<String> = std::env::args().skip(1).collect();
-    let wants = |part: &str| asked.is_empty() || asked.iter().any(|name| name == part);
+    let requested: Vec<String> = std::env::args().skip(1).collect();
+    let wants = |part: &str| requested.is_empty() || requested.iter().any(|name| name == part);
     if wants("proposals") {
         proposals().await;
     }
@@ -113,10 +113,10 @@ async fn reads() {
     let mut slowest = Duration::ZERO;
     let mut count = 0_u64;
     while started.elapsed() < Duration::from_secs(3) {
-        let asked = Instant::now();
+        let sent_at = Instant::now();
         let permit = group.read_permit(CALL).await.unwrap();
         assert!(permit.still_valid());
-        slowest = slowest.max(asked.elapsed());
+        slowest = slowest.max(sent_at.elapsed());
         count += 1;
         if count.is_multiple_of(1_000) {
             tokio::task::yield_now().await;

@@ -22,7 +22,7 @@ use serde::de::DeserializeOwned;
 use quorate_cipher::Cipher;
 use quorate_journal::encrypted::{Database, Keyspace};
 
-use crate::memory::record::Memory;
+use crate::memory::record::VoterRecord;
 use crate::types::{Entry, LogId, SnapshotMeta, StorageError, Types, Vote, VoterId};
 
 /// Version of every value's encoding: postcard of openraft 0.9's types.
@@ -101,11 +101,11 @@ impl LogStore {
             && self.last()?.is_none())
     }
 
-    pub(crate) fn memory(&self) -> Result<Option<Memory>, StorageError> {
+    pub(crate) fn memory(&self) -> Result<Option<VoterRecord>, StorageError> {
         self.get_meta(MEMORY)
     }
 
-    pub(crate) fn save_memory(&self, memory: &Memory) -> Result<(), StorageError> {
+    pub(crate) fn save_memory(&self, memory: &VoterRecord) -> Result<(), StorageError> {
         self.put_meta(MEMORY, memory, ErrorSubject::Store)
     }
 

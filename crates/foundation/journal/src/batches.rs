@@ -42,7 +42,7 @@ enum Found {
 ///
 /// # Errors
 /// When the journal cannot be read.
-pub(crate) fn whole_batches(
+pub(crate) fn complete_batches(
     journal: &File,
     mut each: impl FnMut(u64, u64),
 ) -> io::Result<(u64, Option<u64>)> {
@@ -86,11 +86,11 @@ fn read_batch(journal: &mut impl Read) -> io::Result<Found> {
         bytes += item.len() as u64;
     }
     let mut end = [0; 13];
-    let is_whole = fill(journal, &mut end)?
+    let is_complete = fill(journal, &mut end)?
         && end[0] == END
         && number(&end[1..]) == sum.digest()
         && end[9..] == TRAILER;
-    if !is_whole {
+    if !is_complete {
         return torn;
     }
     bytes += end.len() as u64;

@@ -86,7 +86,7 @@ impl Extent {
 
 /// Checks that a closed database has lost no journal data or keyspace since the sync that reached sequence number `synced_below`.
 pub(crate) fn check_extent(folder: &Path, synced_below: u64) -> io::Result<()> {
-    let keyspaces = whole_keyspaces(folder)?;
+    let keyspaces = complete_keyspaces(folder)?;
     let extent = read_if_there(&folder.join(NAME))?.and_then(|bytes| Extent::decode(&bytes));
     let Some(extent) = extent.filter(|extent| extent.synced_below == synced_below) else {
         return Ok(());
@@ -96,14 +96,14 @@ pub(crate) fn check_extent(folder: &Path, synced_below: u64) -> io::Result<()> {
         return Err(damaged(format!("{} has lost a keyspace", folder.display())));
     }
     let there = journals(folder)?;
-    let is_whole = match there.last() {
+    let is_complete = match there.last() {
         Some(newest) if *newest == extent.journal => {
             journal(folder, *newest).metadata()?.len() >= extent.journal_bytes
         }
         newest => newest > Some(&extent.journal),
     };
     let lacking = match extent.needed {
-        _ if !is_whole => Some(extent.journal),
+        _ if !is_complete => Some(extent.journal),
         Some(needed) if has_version(folder, needed)? => {
             (needed.journal..=extent.journal).find(|number| !there.contains(number))
         }
@@ -126,7 +126,7 @@ fn has_version(folder: &Path, needed: Needed) -> io::Result<bool> {
 }
 
 /// Counts the keyspaces, and checks each one's list of tables. fjall stores that list's checksum, but does not compare it.
-fn whole_keyspaces(folder: &Path) -> io::Result<u64> {
+fn complete_keyspaces(folder: &Path) -> io::Result<u64> {
     let mut count = 0;
     for entry in std::fs::read_dir(folder.join("keyspaces"))? {
         let keyspace = entry?.path();

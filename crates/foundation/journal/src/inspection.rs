@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::unistd::{Whence, lseek};
 
-use crate::batches::{BUFFER_BYTES, first_batch_in, whole_batches};
+use crate::batches::{BUFFER_BYTES, complete_batches, first_batch_in};
 use crate::damage::damaged;
 use crate::extent::{Extent, check_extent};
 use crate::mark::synced_below;
@@ -155,7 +155,7 @@ fn read_journal(
     let mut unsynced = None;
     let mut previous = None;
     let mut damaged_at = None;
-    let (end, torn) = whole_batches(&file, |at, seqno| {
+    let (end, torn) = complete_batches(&file, |at, seqno| {
         // Check that sequence numbers increase. No checksum covers them, and a corrupt one lets an old row hide a newer one.
         if previous.replace(seqno) >= Some(seqno) {
             damaged_at.get_or_insert(at);

@@ -14,7 +14,7 @@ use std::sync::{Mutex, PoisonError};
 
 use fjall::PersistMode;
 
-use crate::batches::whole_batches;
+use crate::batches::complete_batches;
 use crate::extent::Extent;
 use crate::inspection::{journal, journals};
 use crate::mark::SyncMark;
@@ -126,7 +126,7 @@ impl State {
                 break;
             };
             // Rewrite the new journal's content: a write error from before we opened it may have been reported only to fjall.
-            let (end, _) = whole_batches(&file, |_, _| {})?;
+            let (end, _) = complete_batches(&file, |_, _| {})?;
             rewrite(&file, 0..end)?;
             self.open.insert(next, file);
             found = true;

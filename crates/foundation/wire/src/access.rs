@@ -40,7 +40,7 @@ pub struct Operation {
     /// The operation's kind, which decides whether it is audited.
     pub effect: Effect,
     /// The request parameters whose values its audit record shows.
-    pub shown: &'static [&'static str],
+    pub audited: &'static [&'static str],
 }
 
 impl Operation {
@@ -58,7 +58,7 @@ impl Operation {
         Operation {
             name: name.to_owned().into(),
             effect,
-            shown: &[],
+            audited: &[],
         }
     }
 }

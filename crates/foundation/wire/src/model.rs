@@ -10,7 +10,7 @@ pub struct Signature {
     /// The operation's kind, which decides whether the audit trail records it.
     pub effect: Effect,
     /// The parameters whose values an audit record shows.
-    pub shown: &'static [&'static str],
+    pub audited: &'static [&'static str],
     /// The parameters whose values an audit record omits.
     pub hidden: &'static [&'static str],
 }
@@ -19,7 +19,7 @@ impl Signature {
     /// Whether the operation has this parameter.
     #[must_use]
     pub fn has(&self, member: &str) -> bool {
-        self.shown.contains(&member) || self.hidden.contains(&member)
+        self.audited.contains(&member) || self.hidden.contains(&member)
     }
 }
 
@@ -43,12 +43,12 @@ pub trait Operations: Copy + Send + Sync + 'static {
             Some(&Signature {
                 name,
                 effect,
-                shown,
+                audited,
                 ..
             }) => Operation {
                 name: name.into(),
                 effect,
-                shown,
+                audited,
             },
             None => Operation::foreign(name),
         }
@@ -59,7 +59,7 @@ pub trait Operations: Copy + Send + Sync + 'static {
 /// that it omits.
 #[macro_export]
 macro_rules! operations {
-    ($($name:ident: $effect:ident [$($shown:ident)*] [$($hidden:ident)*];)*) => {
+    ($($name:ident: $effect:ident [$($audited:ident)*] [$($hidden:ident)*];)*) => {
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         pub enum Op { $($name,)* }
 
@@ -76,7 +76,7 @@ macro_rules! operations {
                     $(Op::$name => &$crate::model::Signature {
                         name: stringify!($name),
                         effect: $crate::access::Effect::$effect,
-                        shown: &[$(stringify!($shown)),*],
+                        audited: &[$(stringify!($audited)),*],
                         hidden: &[$(stringify!($hidden)),*],
                     },)*
                 }

@@ -43,16 +43,16 @@ impl PageRequest {
     /// # Errors
     /// As `InputError`.
     pub fn read_within(params: &Params<'_>, max: i64) -> Result<PageRequest, InputError> {
-        let asked = params
+        let requested = params
             .integer("MaxRecords")?
             .unwrap_or(max.min(RECORDS_MAX));
-        if !(RECORDS_MIN..=max).contains(&asked) {
+        if !(RECORDS_MIN..=max).contains(&requested) {
             return Err(InputError::Invalid(format!(
-                "Invalid value {asked} for MaxRecords. Must be between {RECORDS_MIN} and {max}"
+                "Invalid value {requested} for MaxRecords. Must be between {RECORDS_MIN} and {max}"
             )));
         }
         Ok(PageRequest {
-            records_max: usize::try_from(asked).expect("checked to be positive and small"),
+            records_max: usize::try_from(requested).expect("checked to be positive and small"),
             after: read_marker(params, "Marker")?,
             marker_name: "Marker",
         })
@@ -63,14 +63,14 @@ impl PageRequest {
     /// # Errors
     /// As `InputError`.
     pub fn read_token(params: &Params<'_>) -> Result<PageRequest, InputError> {
-        let asked = params.integer("MaxResults")?.unwrap_or(RESULTS_DEFAULT);
+        let requested = params.integer("MaxResults")?.unwrap_or(RESULTS_DEFAULT);
         let invalid = || {
             InputError::Invalid(format!(
-                "Invalid value {asked} for MaxResults. Must be at least 1."
+                "Invalid value {requested} for MaxResults. Must be at least 1."
             ))
         };
         Ok(PageRequest {
-            records_max: usize::try_from(asked)
+            records_max: usize::try_from(requested)
                 .ok()
                 .filter(|max| *max > 0)
                 .ok_or_else(invalid)?,

@@ -32,13 +32,13 @@ pub fn read_period(
     };
     let start = instant("StartTime")?;
     let end = instant("EndTime")?;
-    let asked = params.integer("Duration")?;
-    if let Some(wrong) = asked.filter(|minutes| !(1..=DURATION_MINUTES_MAX).contains(minutes)) {
+    let requested = params.integer("Duration")?;
+    if let Some(wrong) = requested.filter(|minutes| !(1..=DURATION_MINUTES_MAX).contains(minutes)) {
         return Err(InputError::Invalid(format!(
             "Invalid value {wrong} for Duration. Must be between 1 and {DURATION_MINUTES_MAX}"
         )));
     }
-    let minutes = asked.and_then(|minutes| u64::try_from(minutes).ok());
+    let minutes = requested.and_then(|minutes| u64::try_from(minutes).ok());
     let length = minutes.unwrap_or(DURATION_MINUTES_DEFAULT) * MINUTE_MS;
     let (from, to) = match (start, end) {
         (Some(start), Some(end)) => (start, end),

@@ -34,11 +34,11 @@ pub enum QueryError {
     MissingAction,
     /// No region of this name is served here.
     #[error(
-        "Credential should be scoped to a valid region: {asked} is not served here, {served} is."
+        "Credential should be scoped to a valid region: {requested} is not served here, {served} is."
     )]
     RegionNotServed {
         /// The credential scope's region.
-        asked: RegionName,
+        requested: RegionName,
         /// The regions that are served.
         served: String,
     },
@@ -214,7 +214,7 @@ impl<'a> Params<'a> {
     /// Whether a filter parameter of a listing matches this value: it is absent, or equal to it.
     #[must_use]
     pub fn admits(&self, name: &str, value: &str) -> bool {
-        self.text(name).is_none_or(|asked| asked == value)
+        self.text(name).is_none_or(|requested| requested == value)
     }
 
     /// A string parameter's value, or an error if it is missing.

@@ -53,12 +53,12 @@ pub trait QueryApi: 'static {
 
     /// Carries an action out; the content of its result.
     fn perform(
-        asked: QueryCall<'_, Self::Region>,
+        request: QueryCall<'_, Self::Region>,
     ) -> impl Future<Output = Result<Vec<Element>, Self::Error>> + Send;
 
     /// The IAM permissions that the call requires, as [`Service::needs`] defines them.
     fn needs(
-        asked: QueryCall<'_, Self::Region>,
+        request: QueryCall<'_, Self::Region>,
         depth: Depth,
     ) -> impl Future<Output = Result<Vec<Need>, Self::Error>> + Send;
 
@@ -81,7 +81,7 @@ impl<A: QueryApi> QueryService<A> {
         }
     }
 
-    fn asked<'a>(
+    fn parse_call<'a>(
         &'a self,
         call: &'a Call,
         form: &'a Form,
@@ -91,7 +91,7 @@ impl<A: QueryApi> QueryService<A> {
         let region = self.regions.get(&call.region).ok_or_else(|| {
             let served: Vec<&str> = self.regions.keys().map(RegionName::as_str).collect();
             QueryError::RegionNotServed {
-                asked: call.region.clone(),
+                requested: call.region.clone(),
                 served: served.join(", "),
             }
         })?;
@@ -109,9 +109,9 @@ impl<A: QueryApi> QueryService<A> {
 
     async fn answer(&self, call: &Call) -> Result<Response<Bytes>, A::Error> {
         let form = Form::of_request(&call.target, &call.body)?;
-        let asked = self.asked(call, &form)?;
-        let action = asked.action;
-        let result = A::perform(asked).await?;
+        let requested = self.parse_call(call, &form)?;
+        let action = requested.action;
+        let result = A::perform(requested).await?;
         let mut response = query_response::success(action, A::NAMESPACE, result, &call.request_id);
         if let Some(names) = ignored(form.unread()) {
             response.headers_mut().insert(IGNORED_HEADER, names);
@@ -133,7 +133,7 @@ impl<A: QueryApi> Service for QueryService<A> {
     fn needs<'a>(&'a self, call: &'a Call, depth: Depth) -> Needs<'a> {
         let needs = async move {
             let form = Form::of_request(&call.target, &call.body)?;
-            A::needs(self.asked(call, &form)?, depth).await
+            A::needs(self.parse_call(call, &form)?, depth).await
         };
         Box::pin(async move {
             needs.await.map_err(|error| {

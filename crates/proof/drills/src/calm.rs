@@ -18,7 +18,7 @@ use quorate_base::ZoneName;
 
 use crate::fault::{Fault, FaultTarget};
 use crate::region::Boxed;
-use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, Tell, seconds};
+use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, OnProgress, seconds};
 
 pub use database::CalmDatabase;
 
@@ -31,7 +31,7 @@ const TICK: Duration = Duration::from_millis(20);
 /// The deadline for a failover after a zone is paused.
 const NOTICED_WITHIN: Duration = Duration::from_secs(10);
 /// Maximum failed requests that the drill reports with their messages.
-const FAILURES_TOLD: usize = 10;
+const FAILURES_REPORTED_MAX: usize = 10;
 
 /// A resource, such as a table or a DB instance, to which a drill's client sends requests in a loop.
 pub trait CalmResource: Send + Sync {
@@ -106,16 +106,16 @@ impl fmt::Display for CalmVerdict {
             self.seconds
         )?;
         writeln!(f)?;
-        for (at_ms, told) in self.changes.iter().chain(&self.failures) {
-            writeln!(f, "  {:>9}  {told}", seconds(*at_ms))?;
+        for (at_ms, reported) in self.changes.iter().chain(&self.failures) {
+            writeln!(f, "  {:>9}  {reported}", seconds(*at_ms))?;
         }
-        for (name, asked) in &self.requests {
+        for (name, requested) in &self.requests {
             writeln!(
                 f,
                 "  {name:<10} {:>8} requests, {} failed, the longest took {}",
-                asked.done + asked.failed,
-                asked.failed,
-                seconds(asked.longest_ms)
+                requested.done + requested.failed,
+                requested.failed,
+                seconds(requested.longest_ms)
             )?;
         }
         writeln!(
@@ -148,7 +148,7 @@ pub async fn run_calm(
     resources: Vec<Arc<dyn CalmResource>>,
     faults: &dyn FaultTarget,
     lasts: Duration,
-    tell: &Tell,
+    on_progress: &OnProgress,
 ) -> anyhow::Result<CalmVerdict> {
     let start = Instant::now();
     let clients = Clients::start(resources, start);
@@ -167,7 +167,7 @@ pub async fn run_calm(
         // Ignore errors here: an unresponsive region already shows up as failed client requests.
         if let Ok(state) = region.state().await {
             for change in changes(&known, &state) {
-                tell(ms(start.elapsed()), &change);
+                on_progress(ms(start.elapsed()), &change);
                 verdict.changes.push((ms(start.elapsed()), change));
             }
             known = state;
@@ -175,7 +175,7 @@ pub async fn run_calm(
     }
     verdict.seconds = start.elapsed().as_secs();
     (verdict.requests, verdict.failures) = clients.stop().await;
-    tell(
+    on_progress(
         ms(start.elapsed()),
         "the clients stop, and a zone is paused",
     );
@@ -242,17 +242,17 @@ impl Clients {
                 let mut requests = Requests::default();
                 let mut failures = Vec::new();
                 while !*stop.borrow() {
-                    let asked = Instant::now();
+                    let sent_at = Instant::now();
                     match resource.ask().await {
                         Ok(()) => requests.done += 1,
                         Err(why) => {
                             requests.failed += 1;
-                            let told = format!("{}: {why:#}", resource.name());
-                            failures.push((ms(start.elapsed()), told));
-                            failures.truncate(FAILURES_TOLD);
+                            let text = format!("{}: {why:#}", resource.name());
+                            failures.push((ms(start.elapsed()), text));
+                            failures.truncate(FAILURES_REPORTED_MAX);
                         }
                     }
-                    requests.longest_ms = requests.longest_ms.max(ms(asked.elapsed()));
+                    requests.longest_ms = requests.longest_ms.max(ms(sent_at.elapsed()));
                     tokio::time::sleep(PAUSE).await;
                 }
                 (resource.name().to_owned(), requests, failures)

@@ -12,7 +12,7 @@ use anyhow::Context as _;
 use quorate_oracle::WriteId;
 
 use crate::fault::{Fault, FaultTarget};
-use crate::verdict::Tell;
+use crate::verdict::OnProgress;
 
 pub use report::DynamoDbVerdict;
 pub use table::{DrillTable, Freshness, Reply};
@@ -52,7 +52,7 @@ impl Default for DynamoDbDrill {
     }
 }
 
-/// Runs the drill on a table that is made for it. `tell` is given each line of the timeline as it happens.
+/// Runs the drill on a table that is made for it. `on_progress` is given each line of the timeline as it happens.
 ///
 /// # Errors
 /// When the drill could not be run: no table, no leader, a fault that could not be injected, a ledger that could not be
@@ -61,10 +61,10 @@ pub async fn run_dynamodb(
     table: Arc<dyn DrillTable>,
     faults: &dyn FaultTarget,
     drill: &DynamoDbDrill,
-    tell: &Tell,
+    on_progress: &OnProgress,
 ) -> anyhow::Result<DynamoDbVerdict> {
     table.create().await.context("create the drill's table")?;
-    let result = drill_on(&table, faults, drill, tell).await;
+    let result = drill_on(&table, faults, drill, on_progress).await;
     if let Err(error) = table.remove().await {
         tracing::warn!(%error, "the drill's table could not be removed");
     }
@@ -75,13 +75,13 @@ async fn drill_on(
     table: &Arc<dyn DrillTable>,
     faults: &dyn FaultTarget,
     drill: &DynamoDbDrill,
-    tell: &Tell,
+    on_progress: &OnProgress,
 ) -> anyhow::Result<DynamoDbVerdict> {
     let clients = Clients::start(table, drill);
     let mut timeline = Vec::new();
     let mut note = |clients: &Clients, line: String| {
         let at_ms = clients.now_us() / 1_000;
-        tell(at_ms, &line);
+        on_progress(at_ms, &line);
         timeline.push((at_ms, line));
     };
     note(

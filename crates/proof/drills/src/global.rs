@@ -129,13 +129,13 @@ fn micros_since(began: Instant) -> u64 {
 pub async fn run_global(
     table: &impl DrillGlobalTable,
     drill: GlobalDrill,
-    tell: &impl Fn(u64, &str),
+    on_progress: &impl Fn(u64, &str),
 ) -> anyhow::Result<GlobalVerdict> {
     let regions = table.regions();
     let all_items = || try_join_all((0..regions.len()).map(|region| table.items(region)));
     table.set_cut(true).await?;
     let began = Instant::now();
-    tell(
+    on_progress(
         0,
         &format!(
             "the links between {} are cut; clients write in each",
@@ -156,7 +156,7 @@ pub async fn run_global(
     );
     table.set_cut(false).await?;
     let restored = Instant::now();
-    tell(micros_since(began) / 1_000, "the links are restored");
+    on_progress(micros_since(began) / 1_000, "the links are restored");
     let convergence = loop {
         let verdict = check_convergence(&history, &all_items().await?, SKEW_US);
         if verdict.is_kept() || restored.elapsed() > AGREED_WITHIN {

@@ -120,7 +120,7 @@ impl fmt::Display for RegionVerdict {
     }
 }
 
-/// Runs the drill. Clients write for as long as it `lasts`. `tell` is given each line of the timeline.
+/// Runs the drill. Clients write for as long as it `lasts`. `on_progress` is given each line of the timeline.
 ///
 /// # Errors
 /// If the instances cannot be made, written or read, or the replica cannot be promoted.
@@ -128,7 +128,7 @@ pub async fn run_lost_region(
     regions: &impl DrillRegions,
     clients: u32,
     lasts: Duration,
-    tell: &(dyn Fn(u64, &str) + Send + Sync),
+    on_progress: &(dyn Fn(u64, &str) + Send + Sync),
 ) -> anyhow::Result<RegionVerdict> {
     let (source, replica) = regions.create().await?;
     let (promoted, ledger): (Arc<dyn Ledger>, Arc<dyn Ledger>) =
@@ -149,7 +149,7 @@ pub async fn run_lost_region(
     let began = tokio::time::Instant::now();
     let note = |line: &str| {
         let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        tell(ms, line);
+        on_progress(ms, line);
         ms
     };
     note(&format!("{clients} clients write"));

@@ -60,7 +60,7 @@ impl Default for MultiAzDrill {
     }
 }
 
-/// Runs the drill in a live region. `tell` is given each line of the timeline as it happens.
+/// Runs the drill in a live region. `on_progress` is given each line of the timeline as it happens.
 ///
 /// # Errors
 /// When the drill could not be run: no instance, no steady state, a fault that could not be injected, rows that
@@ -69,7 +69,7 @@ pub async fn run_multi_az(
     region: &dyn DrillRegion,
     faults: &dyn FaultTarget,
     drill: &MultiAzDrill,
-    tell: &(dyn Fn(u64, &str) + Send + Sync),
+    on_progress: &(dyn Fn(u64, &str) + Send + Sync),
 ) -> anyhow::Result<DrillVerdict> {
     let instance = region
         .instance()
@@ -86,7 +86,7 @@ pub async fn run_multi_az(
                 Arc::new(MysqlLedger::prepare(target).await?)
             }
         };
-        drill_on(region, faults, &instance, ledger, drill, tell).await
+        drill_on(region, faults, &instance, ledger, drill, on_progress).await
     }
     .await;
     if let Err(error) = region.clean_up(&instance.id).await {
@@ -102,12 +102,12 @@ async fn drill_on(
     instance: &DrillInstance,
     ledger: Arc<dyn Ledger>,
     drill: &MultiAzDrill,
-    tell: &(dyn Fn(u64, &str) + Send + Sync),
+    on_progress: &(dyn Fn(u64, &str) + Send + Sync),
 ) -> anyhow::Result<DrillVerdict> {
     let id = instance.id.as_str();
     let since = UnixMillis::now();
     let workload = Workload::start(&ledger, drill.workload);
-    let mut story = Story::new(tell);
+    let mut story = Story::new(on_progress);
     story.note(
         &workload,
         &format!("{} clients write", drill.workload.clients),
@@ -226,14 +226,14 @@ async fn await_steady(
     region: &dyn DrillRegion,
     id: &str,
     within: Duration,
-    mut told: Option<(&Workload, &mut Story<'_>)>,
+    mut reported: Option<(&Workload, &mut Story<'_>)>,
 ) -> anyhow::Result<InstanceState> {
     let deadline = Instant::now() + within;
     let mut last;
     loop {
         match region.state(id).await {
             Ok(state) => {
-                if let Some((workload, story)) = &mut told {
+                if let Some((workload, story)) = &mut reported {
                     story.note_state(workload, &state);
                 }
                 if state.is_steady() && state.status == "available" {

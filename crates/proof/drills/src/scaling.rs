@@ -44,14 +44,14 @@ pub async fn run_scaling(
     table: Arc<dyn DrillTable>,
     capacity: impl AsyncFn() -> anyhow::Result<usize>,
     faults: &dyn FaultTarget,
-    tell: &(dyn Fn(u64, &str) + Send + Sync),
+    on_progress: &(dyn Fn(u64, &str) + Send + Sync),
 ) -> anyhow::Result<ScalingVerdict> {
     let mut seconds = Vec::new();
     let mut acknowledged = BTreeSet::new();
     let rates = PHASES
         .into_iter()
         .flat_map(|(seconds, rate)| std::iter::repeat_n(rate, seconds));
-    tell(
+    on_progress(
         0,
         "a second stands for a minute; # is a write, and | the table's write capacity",
     );
@@ -69,7 +69,7 @@ pub async fn run_scaling(
         if second == KILL_AT_S {
             let zone = table.leader_zone().await?;
             faults.inject(Fault::KillZone, &zone, "").await?;
-            tell(ms, &format!("killed {zone}"));
+            on_progress(ms, &format!("killed {zone}"));
         }
         let capacity = capacity().await?;
         let done = Vec::from_iter(writes.join_all().await.into_iter().flatten());
@@ -82,7 +82,7 @@ pub async fn run_scaling(
                 ' '
             }
         };
-        tell(
+        on_progress(
             ms,
             &format!(
                 "{:>3} of {capacity:>3}  {}",

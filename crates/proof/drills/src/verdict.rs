@@ -21,7 +21,7 @@ pub const EXIT_BROKEN: u8 = 1;
 pub const EXIT_NOT_RUN: u8 = 2;
 
 /// A callback that receives each line of a drill's timeline as it happens, with its time in milliseconds.
-pub(crate) type Tell = dyn Fn(u64, &str) + Send + Sync;
+pub(crate) type OnProgress = dyn Fn(u64, &str) + Send + Sync;
 
 /// The times of a drill's phases, counted from when the workload began.
 #[derive(Debug, Clone, Copy)]

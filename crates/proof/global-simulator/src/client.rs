@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_dynamo_global::{self as protocol, Leader, Trouble, Written};
+use quorate_dynamo_global::{self as protocol, Leader, ReplicationError, Written};
 use quorate_dynamo_lang::{AttributeValue, Item};
 use quorate_dynamo_store::{ItemKey, WriteOp};
 use quorate_oracle::convergence::Write;
@@ -98,7 +98,7 @@ pub(crate) async fn work(world: Arc<World>, mode: Mode, client: u32) {
 }
 
 impl Request {
-    async fn read(&self) -> Result<Option<u64>, Trouble> {
+    async fn read(&self) -> Result<Option<u64>, ReplicationError> {
         let world = &self.seat.replica.world;
         let partition = self.seat.partition();
         if partition.is_strong() && world.flaw != Some(Flaw::ReadAtHome) {
@@ -137,7 +137,7 @@ impl Request {
         let is_strong = self.seat.partition().is_strong();
         let (answer, replaced) = match self.carry_out(&op).await {
             Ok(Written::Done(answer)) => (Answer::Done, answer.old.map(|old| entry_of(&old).1)),
-            Err(Trouble::Unknown(_)) => (Answer::Unknown, None),
+            Err(ReplicationError::Unknown(_)) => (Answer::Unknown, None),
             refused => {
                 world.state().conflicts += usize::from(matches!(refused, Ok(Written::Conflict)));
                 return (Answer::Failed, None);
@@ -159,7 +159,7 @@ impl Request {
         (answer, replaced)
     }
 
-    async fn carry_out(&self, op: &WriteOp) -> Result<Written, Trouble> {
+    async fn carry_out(&self, op: &WriteOp) -> Result<Written, ReplicationError> {
         let seat = &self.seat;
         if seat.partition().is_strong() {
             return protocol::write(seat, &self.key, op).await;
@@ -169,7 +169,7 @@ impl Request {
         if let Some(effect) = evaluated.effect
             && !seat.propose(effect, Some(hold)).await?
         {
-            return Err(Trouble::unavailable("the log has refused it"));
+            return Err(ReplicationError::unavailable("the log has refused it"));
         }
         Ok(Written::Done(Box::new(evaluated.answer)))
     }

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, Weak};
 use tokio::sync::Notify;
 
 use quorate_dynamo_global::{
-    self as protocol, Ask, Envoy, Group, Heard, MemberState, Members, Progress, Reply, Rounds,
-    Standing, Table, Trouble, Word,
+    self as protocol, Ask, Envoy, Group, Heard, MemberState, Members, Progress, ProgressRequest,
+    ReplicationError, ReplicationProgress, Reply, Rounds, Table,
 };
 use quorate_dynamo_lang::{KeySchema, ScalarType};
 use quorate_dynamo_store::{
@@ -134,14 +134,14 @@ impl Replica {
         record.group = group;
     }
 
-    fn word(&self) -> Word {
+    fn word(&self) -> ProgressRequest {
         let Record {
             revision, group, ..
         } = self.record();
-        Word {
+        ProgressRequest {
             revision,
             plan: group.map(|group| group.plan()).unwrap_or_default(),
-            ..Word::default()
+            ..ProgressRequest::default()
         }
     }
 
@@ -170,11 +170,20 @@ impl Table for Replica {
         (!self.world.mishap(10)).then(|| self.seat_at(position).log.partition.id())
     }
 
-    async fn answer_at(&self, position: u64, from: MemberId, ask: Ask) -> Result<Reply, Trouble> {
+    async fn answer_at(
+        &self,
+        position: u64,
+        from: MemberId,
+        ask: Ask,
+    ) -> Result<Reply, ReplicationError> {
         protocol::answer(&self.seat_at(position), from, ask).await
     }
 
-    async fn standing_at(&self, position: u64, word: &Word) -> Result<(Standing, u64), Trouble> {
+    async fn standing_at(
+        &self,
+        position: u64,
+        word: &ProgressRequest,
+    ) -> Result<(ReplicationProgress, u64), ReplicationError> {
         let seat = self.seat_at(position);
         self.world.pause(10).await;
         protocol::standing(&seat, position, word).await
@@ -182,28 +191,28 @@ impl Table for Replica {
 }
 
 impl Envoy for Replica {
-    async fn merge(&self, members: &Members) -> Result<Group, Trouble> {
+    async fn merge(&self, members: &Members) -> Result<Group, ReplicationError> {
         self.world.pause(10).await;
         let mut group = self
             .record()
             .group
             .filter(|_| self.is_up())
-            .ok_or_else(|| Trouble::unavailable("no record"))?;
+            .ok_or_else(|| ReplicationError::unavailable("no record"))?;
         group.merge(members);
         self.set_group(Some(group.clone()));
         Ok(group)
     }
 
-    async fn visit(&self, peer: MemberId, group: &Group) -> Result<Heard, Trouble> {
+    async fn visit(&self, peer: MemberId, group: &Group) -> Result<Heard, ReplicationError> {
         let world = self.world.clone();
-        let told = Group {
+        let reported = Group {
             own: peer,
             ..group.clone()
         };
         let work = move || async move {
             let create = || {
-                (told.here().state == MemberState::Creating)
-                    .then(|| Replica::start(&world, peer, Some(told.clone())))
+                (reported.here().state == MemberState::Creating)
+                    .then(|| Replica::start(&world, peer, Some(reported.clone())))
             };
             let Some(there) = world
                 .replica(peer)
@@ -212,7 +221,7 @@ impl Envoy for Replica {
             else {
                 return Ok(Heard::Absent);
             };
-            let known = there.merge(&told.members).await?;
+            let known = there.merge(&reported.members).await?;
             Ok(Heard::Present(
                 known.members,
                 there.settle(Time::default(), Time::default()).await.ok(),
@@ -221,7 +230,11 @@ impl Envoy for Replica {
         self.world.call(self.id, peer, work).await
     }
 
-    async fn settle(&self, clock: Time, horizon: Time) -> Result<Standing, Trouble> {
+    async fn settle(
+        &self,
+        clock: Time,
+        horizon: Time,
+    ) -> Result<ReplicationProgress, ReplicationError> {
         let horizon =
             if self.world.flaw == Some(Flaw::MarkDroppedEarly) && horizon > Time::default() {
                 clock.next()
@@ -230,7 +243,7 @@ impl Envoy for Replica {
             };
         protocol::table_standing(
             self,
-            &Word {
+            &ProgressRequest {
                 clock,
                 horizon,
                 ..self.word()
@@ -239,7 +252,7 @@ impl Envoy for Replica {
         .await
     }
 
-    async fn depart(&self, group: &Group) -> Result<(), Trouble> {
+    async fn depart(&self, group: &Group) -> Result<(), ReplicationError> {
         if self.record().group.as_ref() == Some(group) {
             self.set_group(None);
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 
-use quorate_dynamo_global::{Ask, Hold, Leader, Reply, Trouble, deliver};
+use quorate_dynamo_global::{Ask, Hold, Leader, ReplicationError, Reply, deliver};
 use quorate_dynamo_store::{Effect, ItemKey, MemberId, Outcome, Partition, ShareEffect, Time};
 
 use crate::replica::Replica;
@@ -40,7 +40,7 @@ impl Seat {
         &self,
         effect: Vec<u8>,
         hold: Option<Hold>,
-    ) -> Result<bool, Trouble> {
+    ) -> Result<bool, ReplicationError> {
         self.confirm().await?;
         let seat = self.clone();
         let world = &self.replica.world;
@@ -53,8 +53,10 @@ impl Seat {
         let outcome = applied.await.expect("applying does not panic");
         world.pause(2).await;
         match outcome.filter(|_| !world.mishap(100)) {
-            None => Err(Trouble::Unknown(String::from("no quorum answered"))),
-            Some(Outcome::WrongPartition) => Err(Trouble::Elsewhere),
+            None => Err(ReplicationError::Unknown(String::from(
+                "no quorum answered",
+            ))),
+            Some(Outcome::WrongPartition) => Err(ReplicationError::Elsewhere),
             Some(outcome) => Ok(matches!(outcome, Outcome::Applied | Outcome::Ignored)),
         }
     }
@@ -86,31 +88,35 @@ impl Leader for Seat {
         self.log.applied.notified()
     }
 
-    async fn confirm(&self) -> Result<(), Trouble> {
+    async fn confirm(&self) -> Result<(), ReplicationError> {
         self.leads()
             .then_some(())
-            .ok_or_else(|| Trouble::unavailable("another replica leads"))
+            .ok_or_else(|| ReplicationError::unavailable("another replica leads"))
     }
 
-    async fn hold(&self, keys: &[ItemKey]) -> Result<Hold, Trouble> {
+    async fn hold(&self, keys: &[ItemKey]) -> Result<Hold, ReplicationError> {
         Ok(Hold {
             term: self.term,
             latch: self.partition().latch(keys).await?,
         })
     }
 
-    async fn commit(&self, effect: ShareEffect, hold: Option<Hold>) -> Result<bool, Trouble> {
+    async fn commit(
+        &self,
+        effect: ShareEffect,
+        hold: Option<Hold>,
+    ) -> Result<bool, ReplicationError> {
         self.propose(Effect::Share(effect).encode(), hold).await
     }
 
-    async fn ask(&self, to: MemberId, ask: &Ask) -> Result<Reply, Trouble> {
+    async fn ask(&self, to: MemberId, ask: &Ask) -> Result<Reply, ReplicationError> {
         let world = self.replica.world.clone();
         let from = self.replica.id;
         let mut ask = ask.clone();
         let work = move || async move {
             let there = world
                 .replica(to)
-                .ok_or_else(|| Trouble::unavailable("no such table"))?;
+                .ok_or_else(|| ReplicationError::unavailable("no such table"))?;
             match (world.flaw, &mut ask) {
                 (Some(Flaw::OlderWriteWins), Ask::Take(versions)) => {
                     versions

@@ -66,12 +66,12 @@ pub(crate) fn check(replica: &Replica, agreed: &[Write]) -> Vec<String> {
             .is_some_and(|value| before != Some(value))
     };
     let wrong = agreed.iter().filter(is_wrong);
-    let tell = |write: &Write| {
+    let describe = |write: &Write| {
         format!(
             "{:?} has {:?} for {write:?}",
             replica.id,
             stream.get(&write.key)
         )
     };
-    wrong.map(tell).collect()
+    wrong.map(describe).collect()
 }

@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
-use quorate_dynamo_global::Trouble;
+use quorate_dynamo_global::ReplicationError;
 use quorate_dynamo_store::{MemberId, Store};
 use quorate_oracle::convergence::Write;
 use quorate_oracle::linearizability::Operation;
@@ -142,30 +142,30 @@ impl World {
         from: MemberId,
         to: MemberId,
         work: impl FnOnce() -> F + Clone + Send + 'static,
-    ) -> Result<T, Trouble>
+    ) -> Result<T, ReplicationError>
     where
-        F: Future<Output = Result<T, Trouble>> + Send,
+        F: Future<Output = Result<T, ReplicationError>> + Send,
     {
-        let (tell, mut told) = mpsc::unbounded_channel();
+        let (sender, mut receiver) = mpsc::unbounded_channel();
         for late_ms in [1].into_iter().chain(self.mishap(8).then_some(LATE_MS)) {
             let world = self.clone();
             let work = work.clone();
-            let tell = tell.clone();
+            let sender = sender.clone();
             tokio::spawn(async move {
                 world.pause(late_ms).await;
                 if world.arrives(from, to).await {
                     let answer = work().await;
                     if world.arrives(to, from).await {
                         // Ignore a send error: the RPC's caller may have timed out.
-                        let _ = tell.send(answer);
+                        let _ = sender.send(answer);
                     }
                 }
             });
         }
-        timeout(CALL_TIMEOUT, told.recv())
+        timeout(CALL_TIMEOUT, receiver.recv())
             .await
             .ok()
             .flatten()
-            .unwrap_or_else(|| Err(Trouble::Unknown(String::from("no answer"))))
+            .unwrap_or_else(|| Err(ReplicationError::Unknown(String::from("no answer"))))
     }
 }

@@ -25,7 +25,7 @@ const TRY_FOR_US: u64 = 3_000_000;
 
 /// The outcome of a simulated client's counter increment or write-once insert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum WriteOutcome {
     Done,
     NotDone,
     Unknown,
@@ -36,11 +36,11 @@ pub(crate) enum Fate {
 pub(crate) struct ClientHistory {
     pub(crate) operations: Vec<Operation>,
     /// The outcome of each write-once item's insert, by key.
-    pub(crate) uniques: BTreeMap<String, Fate>,
+    pub(crate) uniques: BTreeMap<String, WriteOutcome>,
     /// For each counter, its acknowledged increments and those of unknown outcome.
     pub(crate) added: BTreeMap<String, (u64, u64)>,
     /// The counters' final values.
-    pub(crate) shown: BTreeMap<String, u64>,
+    pub(crate) final_value: BTreeMap<String, u64>,
     /// For each write-once item, whether it was present at the end of the simulation.
     pub(crate) found: BTreeMap<String, bool>,
     pub(crate) acknowledged: u64,
@@ -187,8 +187,8 @@ impl Outside {
             let number = self.catalog().locate(position).map(|(number, _)| number);
             let number = number.expect("every position has a partition");
             let ask = ask(number);
-            let asked = self.ask_leader(number, &ask, ANSWER_TIMEOUT, rng);
-            match asked.await.1 {
+            let call = self.ask_leader(number, &ask, ANSWER_TIMEOUT, rng);
+            match call.await.1 {
                 Tried::Said(said) => return Tried::Said(said),
                 Tried::Unknown if !again => return Tried::Unknown,
                 Tried::Unknown | Tried::NotDone => {}
@@ -243,12 +243,12 @@ impl Outside {
         let key = format!("u{client}-{serial}");
         let tried = self.write(&key, &put(&key, serial, None), rng).await;
         let fate = match tried {
-            Tried::Said(Said::Written) => Fate::Done,
-            Tried::NotDone => Fate::NotDone,
-            Tried::Said(_) | Tried::Unknown => Fate::Unknown,
+            Tried::Said(Said::Written) => WriteOutcome::Done,
+            Tried::NotDone => WriteOutcome::NotDone,
+            Tried::Said(_) | Tried::Unknown => WriteOutcome::Unknown,
         };
         let mut history = self.history();
-        history.acknowledged += u64::from(fate == Fate::Done);
+        history.acknowledged += u64::from(fate == WriteOutcome::Done);
         history.uniques.insert(key, fate);
     }
 
@@ -322,8 +322,8 @@ impl Outside {
         }
         for key in (0..COUNTERS).map(|n| format!("c{n}")) {
             let item = self.read(&key, &mut rng).await;
-            let shown = value_of(item.as_ref()).unwrap_or(0);
-            self.history().shown.insert(key, shown);
+            let displayed = value_of(item.as_ref()).unwrap_or(0);
+            self.history().final_value.insert(key, displayed);
         }
         let uniques: Vec<String> = self.history().uniques.keys().cloned().collect();
         for key in uniques {

@@ -61,8 +61,8 @@ impl Outside {
         }
         let timeout = Duration::from_secs(2);
         let ask = Ask::Plan(number);
-        let asked = self.ask_leader(number, &ask, timeout, &mut rng);
-        let (_, Tried::Said(Said::Plan(Some((at, right_items, right_bytes))))) = asked.await else {
+        let call = self.ask_leader(number, &ask, timeout, &mut rng);
+        let (_, Tried::Said(Said::Plan(Some((at, right_items, right_bytes))))) = call.await else {
             return;
         };
         // Check again: another split or change of voters may have begun on the partition meanwhile.

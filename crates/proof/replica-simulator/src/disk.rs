@@ -85,7 +85,7 @@ impl SimulatedDisk {
         self.state().fails = true;
     }
 
-    pub(crate) fn mend(&self) {
+    pub(crate) fn heal(&self) {
         let mut state = self.state();
         state.slow = false;
         state.fails = false;

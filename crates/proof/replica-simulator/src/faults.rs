@@ -2,13 +2,13 @@
 
 use rand::Rng;
 
-use crate::stage::Weather;
+use crate::stage::FaultRates;
 use crate::world::World;
 
 impl World {
     /// Injects the next fault when it is due, and heals the faults that have expired.
     pub(crate) fn faults(&mut self, now_us: u64) {
-        self.mend_cuts(now_us);
+        self.heal_cuts(now_us);
         if let Some((_, last)) = self.power_cut.take_if(|(at_us, _)| *at_us <= now_us) {
             self.stage.note("the power is cut");
             for node in 0..self.nodes.len() {
@@ -17,7 +17,7 @@ impl World {
         }
         if self.weather_until_us <= now_us && self.weather_until_us > 0 {
             self.weather_until_us = 0;
-            self.stage.scene().weather = Weather::USUAL;
+            self.stage.scene().fault_rates = FaultRates::USUAL;
         }
         if self.slow_until_us <= now_us && self.slow_until_us > 0 {
             self.slow_until_us = 0;
@@ -38,7 +38,7 @@ impl World {
         self.break_something(now_us);
     }
 
-    fn mend_cuts(&mut self, now_us: u64) {
+    fn heal_cuts(&mut self, now_us: u64) {
         let mut scene = self.stage.scene();
         self.cuts.retain(|(until_us, from, to)| {
             let ended = *until_us <= now_us;
@@ -76,7 +76,7 @@ impl World {
             9 | 10 => self.isolate(node, now_us + lasts_us),
             11 => {
                 self.stage.note("a storm on the network");
-                self.stage.scene().weather = Weather::STORM;
+                self.stage.scene().fault_rates = FaultRates::STORM;
                 self.weather_until_us = now_us + lasts_us;
             }
             12 => {
@@ -122,8 +122,8 @@ impl World {
 
     /// Simulates a background flush of a node's item store to disk.
     fn flush(&mut self, node: usize) {
-        if let Some(life) = &self.nodes[node].life
-            && let Err(e) = life.site.items.flush()
+        if let Some(incarnation) = &self.nodes[node].incarnation
+            && let Err(e) = incarnation.site.items.flush()
         {
             self.stage.note(format!("{node}: {e}"));
         }
@@ -131,7 +131,7 @@ impl World {
 
     fn pause(&mut self, node: usize, now_us: u64, lasts_us: u64) {
         let state = &mut self.nodes[node];
-        if state.life.is_some() && state.paused.is_none() {
+        if state.incarnation.is_some() && state.paused.is_none() {
             state.paused = Some((now_us, now_us + lasts_us));
             self.stage
                 .note(format!("{node}: is stopped for {} ms", lasts_us / 1_000));
@@ -172,11 +172,11 @@ impl World {
         {
             let mut scene = self.stage.scene();
             scene.cut.clear();
-            scene.weather = Weather::CALM;
+            scene.fault_rates = FaultRates::CALM;
         }
         let now_us = self.now_us();
         for node in &mut self.nodes {
-            node.disk.mend();
+            node.disk.heal();
             node.starts_us = node.starts_us.min(now_us);
             if let Some((since_us, until_us)) = node.paused {
                 node.paused = Some((since_us, until_us.min(now_us)));

@@ -174,8 +174,8 @@ impl DurableMachine for Watched {
         self.machine.mark()
     }
 
-    fn is_whole(&self) -> bool {
-        self.machine.is_whole()
+    fn is_complete(&self) -> bool {
+        self.machine.is_complete()
     }
 
     fn apply(&self, commands: &[Command<'_>], mark: &[u8]) -> io::Result<Vec<Vec<u8>>> {

@@ -38,7 +38,7 @@ pub enum Breach {
         /// The counter.
         key: String,
         /// The counter's final value.
-        shown: u64,
+        final_value: u64,
         /// The lowest and highest final value that the counter's increments allow.
         within: (u64, u64),
     },

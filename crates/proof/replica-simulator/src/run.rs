@@ -14,7 +14,7 @@ const RECOVERY_US: u64 = 60_000_000;
 
 /// The result of simulating one seed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ran {
+pub struct RunResult {
     /// The violated guarantees; empty if all held.
     pub breaches: Vec<Breach>,
     /// A hash of every message and logged event.
@@ -42,7 +42,7 @@ pub struct Ran {
 ///
 /// # Errors
 /// When a folder or a thread cannot be made.
-pub fn run_seed(seed: u64, rules: Rules) -> io::Result<Ran> {
+pub fn run_seed(seed: u64, rules: Rules) -> io::Result<RunResult> {
     let simulated = std::thread::Builder::new()
         .name(String::from("world"))
         .stack_size(16 << 20)
@@ -55,7 +55,7 @@ pub fn run_seed(seed: u64, rules: Rules) -> io::Result<Ran> {
         .unwrap_or_else(|_| Err(io::Error::other("the world ended in a panic")))
 }
 
-fn run(seed: u64, rules: Rules) -> io::Result<Ran> {
+fn run(seed: u64, rules: Rules) -> io::Result<RunResult> {
     let mut world = World::new(seed, rules)?;
     while world.now_us() < FAULTS_US && !world.is_broken() {
         world.step()?;
@@ -96,12 +96,12 @@ fn run(seed: u64, rules: Rules) -> io::Result<Ran> {
     Ok(report(&world, recovered_ms))
 }
 
-fn report(world: &World, recovered_ms: u64) -> Ran {
+fn report(world: &World, recovered_ms: u64) -> RunResult {
     let scene = world.stage.scene();
     let history = world.outside.history();
     let observed = world.observed.lock().expect("no holder panics");
     let catalog = world.catalog.lock().expect("no holder panics");
-    Ran {
+    RunResult {
         breaches: scene.breaches.clone(),
         hash: scene.hash(),
         acknowledged: history.acknowledged,

@@ -88,7 +88,7 @@ impl Network for Wire {
 /// A node's process.
 pub(crate) struct Site {
     pub(crate) node: usize,
-    pub(crate) life: u32,
+    pub(crate) incarnation: u32,
     pub(crate) groups: Arc<Host>,
     pub(crate) items: Arc<Items>,
     pub(crate) stage: Stage,
@@ -137,7 +137,7 @@ impl Site {
         let why = self.groups.stopped().await;
         let mut scene = self.stage.scene();
         scene.note(format!("{}: the host has stopped: {why}", self.node));
-        scene.stopped.insert((self.node, self.life));
+        scene.stopped.insert((self.node, self.incarnation));
     }
 
     /// Keeps renewing the leases of the partitions that this node leads, so that the checker can detect overlapping leases.
@@ -166,7 +166,7 @@ impl Site {
         for (number, placement) in placements {
             if self.replica(number).is_none()
                 && let Err(why) = self.start(number, &placement).await
-                && self.groups_are_sound()
+                && self.groups_are_healthy()
             {
                 let why = format!("{}: partition {number}: {why}", self.node);
                 self.stage.scene().breach(Breach::NotStarted(why));
@@ -183,9 +183,9 @@ impl Site {
         }
     }
 
-    fn groups_are_sound(&self) -> bool {
+    fn groups_are_healthy(&self) -> bool {
         let scene = self.stage.scene();
-        !scene.stopped.contains(&(self.node, self.life))
+        !scene.stopped.contains(&(self.node, self.incarnation))
     }
 
     async fn start(&self, number: u64, placement: &Placement) -> Result<(), String> {

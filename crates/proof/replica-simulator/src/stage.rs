@@ -45,24 +45,24 @@ pub(crate) enum Message {
 
 /// The network's fault rates, in thousandths.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Weather {
+pub(crate) struct FaultRates {
     pub(crate) lost: u32,
     pub(crate) late: u32,
     pub(crate) twice: u32,
 }
 
-impl Weather {
-    pub(crate) const CALM: Weather = Weather {
+impl FaultRates {
+    pub(crate) const CALM: FaultRates = FaultRates {
         lost: 0,
         late: 0,
         twice: 0,
     };
-    pub(crate) const USUAL: Weather = Weather {
+    pub(crate) const USUAL: FaultRates = FaultRates {
         lost: 10,
         late: 25,
         twice: 15,
     };
-    pub(crate) const STORM: Weather = Weather {
+    pub(crate) const STORM: FaultRates = FaultRates {
         lost: 150,
         late: 250,
         twice: 100,
@@ -72,7 +72,7 @@ impl Weather {
 /// The mutable state that all parts of a simulated world share.
 pub(crate) struct Scene {
     pub(crate) now_us: u64,
-    pub(crate) weather: Weather,
+    pub(crate) fault_rates: FaultRates,
     /// The cut network links, as (from, to), each with the number of active faults that cut it.
     pub(crate) cut: BTreeMap<(usize, usize), u32>,
     pub(crate) breaches: Vec<Breach>,
@@ -138,7 +138,7 @@ impl Scene {
     }
 
     fn delay_us(&mut self) -> u64 {
-        let late = self.weather.late;
+        let late = self.fault_rates.late;
         let more = if self.unlucky(late) {
             self.rng.random_range(5_000..900_000)
         } else {
@@ -162,7 +162,7 @@ impl Scene {
             } => (*from, *to, format!("answer {}", said(answer))),
         };
         self.messages += 1;
-        let lost = self.weather.lost;
+        let lost = self.fault_rates.lost;
         let gone = self.cut.contains_key(&(from, to)) || self.unlucky(lost);
         self.detail(&format!("{from}>{to} {what} {gone}"));
         if gone {
@@ -171,7 +171,7 @@ impl Scene {
         let due_us = self.now_us + self.delay_us();
         // The network never duplicates a client's request, which in production is one HTTP stream.
         let repeats = matches!(&message, Message::Question { method, .. } if *method != ASK);
-        let twice = self.weather.twice;
+        let twice = self.fault_rates.twice;
         if repeats && self.unlucky(twice) {
             let again_us = due_us + self.rng.random_range(100..400_000);
             self.post(again_us, message.clone());
@@ -181,11 +181,11 @@ impl Scene {
 
     /// For one in four dropped requests, returns an "unreachable" error instead of silence.
     pub(crate) fn refuse_some(&mut self, message: Message) {
-        let told = self.rng.random_range(0..4) == 0;
+        let reported = self.rng.random_range(0..4) == 0;
         if let Message::Question {
             from, to, reply, ..
         } = message
-            && told
+            && reported
         {
             let answer = Err(CallError::Unreachable {
                 node: node_id(to),
@@ -250,7 +250,7 @@ impl Stage {
         Stage {
             scene: Arc::new(Mutex::new(Scene {
                 now_us: 0,
-                weather: Weather::USUAL,
+                fault_rates: FaultRates::USUAL,
                 cut: BTreeMap::new(),
                 breaches: Vec::new(),
                 story: Vec::new(),

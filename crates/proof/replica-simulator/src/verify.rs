@@ -7,7 +7,7 @@ use quorate_dynamo_store::{HashRange, IndexRef, ScanPlan, Wanted};
 use quorate_oracle::linearizability::check_linearizability;
 
 use crate::catalog::Placement;
-use crate::client::Fate;
+use crate::client::WriteOutcome;
 use crate::observe::{Breach, Chain};
 use crate::site::Site;
 use crate::world::World;
@@ -24,7 +24,10 @@ impl World {
     }
 
     fn site(&self, node: usize) -> Option<&Site> {
-        self.nodes[node].life.as_ref().map(|life| &*life.site)
+        self.nodes[node]
+            .incarnation
+            .as_ref()
+            .map(|incarnation| &*incarnation.site)
     }
 
     fn progress(&self, number: u64, node: usize) -> Option<(u64, Chain)> {
@@ -45,9 +48,9 @@ impl World {
                 let replica = self.site(*node).and_then(|site| site.replica(*number));
                 let leads = || replica.is_some_and(|replica| replica.group().leadership().own);
                 self.nodes[*node]
-                    .life
+                    .incarnation
                     .as_ref()
-                    .is_some_and(|life| life.clock.within(leads))
+                    .is_some_and(|incarnation| incarnation.clock.within(leads))
             });
             led && first.is_some() && all.all(|progress| progress == first)
         })
@@ -60,15 +63,15 @@ impl World {
             text += &format!("\npartition {number}: {placement:?}");
             for node in &placement.placed {
                 let replica = self.site(*node).and_then(|site| site.replica(number));
-                let told = self.nodes[*node].life.as_ref().zip(replica);
-                let told = told.map(|(life, replica)| {
+                let reported = self.nodes[*node].incarnation.as_ref().zip(replica);
+                let reported = reported.map(|(incarnation, replica)| {
                     let group = replica.group();
                     let members: Vec<_> = group.members().iter().map(|m| m.id()).collect();
-                    let leadership = life.clock.within(|| group.leadership());
+                    let leadership = incarnation.clock.within(|| group.leadership());
                     (leadership, group.progress(), members)
                 });
                 text += &format!(
-                    "\n  {node}: {told:?} {:?}",
+                    "\n  {node}: {reported:?} {:?}",
                     self.progress(number, *node).map(|(_, chain)| chain.count)
                 );
             }
@@ -101,17 +104,23 @@ impl World {
         let mut breaches = Vec::new();
         for (key, fate) in &history.uniques {
             match (fate, history.found.get(key)) {
-                (Fate::Done, Some(false) | None) => breaches.push(Breach::Lost(key.clone())),
-                (Fate::NotDone, Some(true)) => breaches.push(Breach::Undead(key.clone())),
+                (WriteOutcome::Done, Some(false) | None) => {
+                    breaches.push(Breach::Lost(key.clone()))
+                }
+                (WriteOutcome::NotDone, Some(true)) => breaches.push(Breach::Undead(key.clone())),
                 _ => {}
             }
         }
         for (key, (added, unknown)) in &history.added {
-            let shown = history.shown.get(key).copied().unwrap_or(0);
+            let final_value = history.final_value.get(key).copied().unwrap_or(0);
             let within = (*added, added + unknown);
-            if shown < within.0 || shown > within.1 {
+            if final_value < within.0 || final_value > within.1 {
                 let key = key.clone();
-                breaches.push(Breach::Miscounted { key, shown, within });
+                breaches.push(Breach::Miscounted {
+                    key,
+                    final_value,
+                    within,
+                });
             }
         }
         breaches

@@ -83,15 +83,15 @@ impl Clocked {
         });
     }
 
-    pub(crate) fn within<T>(&self, poll: impl FnOnce() -> T) -> T {
+    pub(crate) fn within<T>(&self, work: impl FnOnce() -> T) -> T {
         simulate_clock(self.base);
         let _inside = self.runtime.enter();
-        poll()
+        work()
     }
 }
 
 /// One incarnation of a node. Its fields drop in this order.
-pub(crate) struct Life {
+pub(crate) struct Incarnation {
     pub(crate) clock: Clocked,
     pub(crate) site: Arc<Site>,
 }
@@ -100,8 +100,8 @@ pub(crate) struct Life {
 pub(crate) struct Node {
     pub(crate) disk: Arc<SimulatedDisk>,
     items: Arc<ItemsDisk>,
-    pub(crate) life: Option<Life>,
-    lives: u32,
+    pub(crate) incarnation: Option<Incarnation>,
+    incarnations: u32,
     rate: u64,
     /// The start and end time of the node's current pause, which simulates SIGSTOP.
     pub(crate) paused: Option<(u64, u64)>,
@@ -154,8 +154,8 @@ impl World {
             Node {
                 disk: Arc::new(SimulatedDisk::new(rng.random(), rules.syncs_lie)),
                 items: Arc::new(ItemsDisk::new(items, rules.flushes_lie)),
-                life: None,
-                lives: 0,
+                incarnation: None,
+                incarnations: 0,
                 rate,
                 paused: None,
                 starts_us: 0,
@@ -203,8 +203,8 @@ impl World {
     /// Starts a node's process.
     pub(crate) fn start(&mut self, index: usize) -> io::Result<()> {
         let node = &mut self.nodes[index];
-        node.lives += 1;
-        let life = node.lives;
+        node.incarnations += 1;
+        let incarnation = node.incarnations;
         let clock = Clocked::new(node.rate)?;
         let items = node.items.open()?;
         let wire = Wire {
@@ -232,7 +232,7 @@ impl World {
         let (splits, done) = mpsc::unbounded_channel();
         let site = Arc::new(Site {
             node: index,
-            life,
+            incarnation,
             groups,
             items,
             stage: self.stage.clone(),
@@ -245,8 +245,9 @@ impl World {
         clock.runtime.spawn(site.clone().run(done));
         clock.runtime.spawn(site.clone().watch());
         clock.runtime.spawn(site.clone().hold_leases());
-        self.stage.note(format!("{index}: starts, life {life}"));
-        node.life = Some(Life { clock, site });
+        self.stage
+            .note(format!("{index}: starts, life {incarnation}"));
+        node.incarnation = Some(Incarnation { clock, site });
         Ok(())
     }
 
@@ -254,10 +255,10 @@ impl World {
     pub(crate) fn crash(&mut self, index: usize, down_us: u64) {
         let now_us = self.now_us();
         let node = &mut self.nodes[index];
-        let Some(life) = node.life.take() else {
+        let Some(incarnation) = node.incarnation.take() else {
             return;
         };
-        let Life { clock, site } = life;
+        let Incarnation { clock, site } = incarnation;
         simulate_clock(clock.base);
         if self.rng.random_range(0..4) == 0 {
             // In one crash out of four, the item store happens to be fully flushed.
@@ -284,22 +285,24 @@ impl World {
         self.deliver();
         for index in 0..self.nodes.len() {
             let node = &mut self.nodes[index];
-            if node.life.is_none() {
+            if node.incarnation.is_none() {
                 if node.starts_us <= now_us {
                     self.start(index)?;
                 }
                 continue;
             }
             let paused = node.paused;
-            let Some(life) = &mut node.life else { continue };
+            let Some(incarnation) = &mut node.incarnation else {
+                continue;
+            };
             match paused {
                 Some((_, until_us)) if until_us > now_us => continue,
                 Some((since_us, _)) => {
-                    life.clock.jump(now_us - since_us);
+                    incarnation.clock.jump(now_us - since_us);
                     node.paused = None;
                     self.stage.note(format!("{index}: goes on"));
                 }
-                None => life.clock.run(STEP_US),
+                None => incarnation.clock.run(STEP_US),
             }
         }
         self.people.run(STEP_US);
@@ -320,7 +323,8 @@ impl World {
                     bytes,
                     reply,
                 } => {
-                    let Some(life) = self.nodes.get(to).and_then(|n| n.life.as_ref()) else {
+                    let Some(incarnation) = self.nodes.get(to).and_then(|n| n.incarnation.as_ref())
+                    else {
                         let message = Message::Question {
                             from,
                             to,
@@ -331,8 +335,8 @@ impl World {
                         self.stage.scene().refuse_some(message);
                         continue;
                     };
-                    let site = life.site.clone();
-                    life.clock.runtime.spawn(async move {
+                    let site = incarnation.site.clone();
+                    incarnation.clock.runtime.spawn(async move {
                         let answer = if method == ASK {
                             site.serve(&bytes).await
                         } else {
@@ -366,12 +370,14 @@ impl World {
         let mut leases: Vec<(u64, usize)> = Vec::new();
         let mut breaches = Vec::new();
         for (index, node) in self.nodes.iter().enumerate() {
-            let Some(life) = &node.life else { continue };
+            let Some(incarnation) = &node.incarnation else {
+                continue;
+            };
             if node.paused.is_some() {
                 continue;
             }
-            let replicas = life.site.replicas();
-            life.clock.within(|| {
+            let replicas = incarnation.site.replicas();
+            incarnation.clock.within(|| {
                 for (number, replica) in &replicas {
                     let leadership = replica.group().leadership();
                     if !leadership.own {
@@ -400,8 +406,10 @@ impl World {
         }
         let stopped = std::mem::take(&mut scene.stopped);
         drop(scene);
-        for (index, life) in stopped {
-            if self.nodes[index].lives == life && self.nodes[index].life.is_some() {
+        for (index, incarnation) in stopped {
+            if self.nodes[index].incarnations == incarnation
+                && self.nodes[index].incarnation.is_some()
+            {
                 let down_us = self.rng.random_range(100_000..2_000_000);
                 self.crash(index, down_us);
             }

@@ -98,8 +98,8 @@ fn end((seed, child): (u64, Child)) -> RunSummary {
     let output = child.wait_with_output().expect("the process ends");
     let all = String::from_utf8_lossy(&output.stderr).into_owned();
     let lines = |head: &str| -> Vec<String> {
-        let told = all.lines().filter_map(|line| line.strip_prefix(head));
-        told.map(str::to_owned).collect()
+        let text = all.lines().filter_map(|line| line.strip_prefix(head));
+        text.map(str::to_owned).collect()
     };
     RunSummary {
         seed,
@@ -137,21 +137,21 @@ fn check(seeds: impl Iterator<Item = u64>) {
     let mut snapshots = 0;
     let mut partitions = 0;
     let mut failed = Vec::new();
-    run_seeds(seeds, "", |told| {
+    run_seeds(seeds, "", |reported| {
         runs += 1;
-        acknowledged += told.figure("acknowledged");
-        leaderships += told.figure("leaderships");
-        snapshots += told.figure("snapshots");
-        partitions += told.figure("partitions");
-        if !told.kept {
-            let seed = told.seed;
+        acknowledged += reported.figure("acknowledged");
+        leaderships += reported.figure("leaderships");
+        snapshots += reported.figure("snapshots");
+        partitions += reported.figure("partitions");
+        if !reported.kept {
+            let seed = reported.seed;
             eprintln!(
                 "seed {seed}: {:?}\n{}\nreplay: SEED={seed} STORY=1 cargo test -p quorate-replica-simulator one_seed -- --nocapture",
-                told.breaches,
-                if told.ran.is_empty() {
-                    &told.all
+                reported.breaches,
+                if reported.ran.is_empty() {
+                    &reported.all
                 } else {
-                    &told.ran
+                    &reported.ran
                 }
             );
             failed.push(seed);
@@ -214,16 +214,16 @@ fn a_refusal_does_not_rest_on_a_write_that_a_split_turned_away() {
 /// Asserts that, with one safety rule broken, some seed shows a violation whose name starts with one of `expected`.
 fn caught(broken: &str, expected: &[&str]) {
     let mut seen = None;
-    run_seeds(1..=BROKEN_SEEDS_MAX, broken, |told| {
-        let breach = told
+    run_seeds(1..=BROKEN_SEEDS_MAX, broken, |reported| {
+        let breach = reported
             .breaches
             .iter()
             .find(|breach| expected.iter().any(|name| breach.starts_with(name)));
         if let Some(breach) = breach
             && seen.is_none()
         {
-            eprintln!("{broken}: seen in seed {}: {breach}", told.seed);
-            seen = Some(told.seed);
+            eprintln!("{broken}: seen in seed {}: {breach}", reported.seed);
+            seen = Some(reported.seed);
         }
         seen.is_some()
     });

@@ -102,7 +102,7 @@ impl World {
     pub(crate) fn propose(&mut self, proposal: Proposal) {
         let from = proposal.from;
         let Some(leader) = self.leader().filter(|leader| self.linked(from, *leader)) else {
-            if self.now < proposal.until && self.nodes[from].life == proposal.life {
+            if self.now < proposal.until && self.nodes[from].boot == proposal.boot {
                 self.after(50, Event::Propose(proposal));
             }
             return;
@@ -119,7 +119,7 @@ impl World {
             return;
         }
         let outcome = self.apply(&proposal.txn);
-        if self.nodes[from].life != proposal.life {
+        if self.nodes[from].boot != proposal.boot {
             return;
         }
         let answer = match proposal.turn {
@@ -148,11 +148,11 @@ impl World {
         outcome
     }
 
-    pub(crate) fn ask_newest(&mut self, node: usize, life: u32, turn: u64) {
+    pub(crate) fn ask_newest(&mut self, node: usize, boot: u32, turn: u64) {
         let Some(leader) = self.leader().filter(|leader| self.linked(node, *leader)) else {
             return;
         };
-        if self.nodes[node].life == life {
+        if self.nodes[node].boot == boot {
             self.send(
                 leader,
                 node,

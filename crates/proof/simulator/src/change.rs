@@ -57,10 +57,10 @@ impl World {
         }
         let txn = Txn::new().replace(&stored, &record);
         let turn = self.next_turn(node);
-        let life = self.nodes[node].life;
+        let boot = self.nodes[node].boot;
         let proposal = Proposal {
             from: node,
-            life,
+            boot,
             txn,
             turn: Some(turn),
             term: None,
@@ -133,7 +133,7 @@ fn changed(stored: &Stored<Database>, node: usize, change: Change, now: UnixMill
         Change::Anew => {
             let present = topology.members.get(&own).map(|m| m.incarnation);
             if let Some(present) = present {
-                topology.begin_another_life(&own, present, now);
+                topology.begin_incarnation(&own, present, now);
             }
         }
         Change::Serving(epoch) => {
@@ -142,8 +142,8 @@ fn changed(stored: &Stored<Database>, node: usize, change: Change, now: UnixMill
         Change::Followable(epoch) => topology.become_followable(Epoch(epoch)),
         Change::Down(epoch) => topology.report_down(&own, Epoch(epoch)),
         Change::InSync(epoch, (standby, incarnation)) => {
-            let life = (&node_id(standby), incarnation);
-            topology.declare_in_sync(&own, Epoch(epoch), life);
+            let boot = (&node_id(standby), incarnation);
+            topology.declare_in_sync(&own, Epoch(epoch), boot);
         }
         Change::NotInSync(epoch) => topology.withdraw_in_sync(Epoch(epoch)),
     }

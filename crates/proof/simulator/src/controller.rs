@@ -59,7 +59,7 @@ impl World {
         }
         let proposal = Proposal {
             from: node,
-            life: self.nodes[node].life,
+            boot: self.nodes[node].boot,
             txn: Txn::new().replace(&stored, &record),
             turn: None,
             term: (!self.rules.forward_decisions).then_some(term),

@@ -31,7 +31,7 @@ pub(crate) struct Disk {
 
 impl Disk {
     /// Whether the disk holds a complete database copy with data.
-    pub(crate) fn is_whole(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         let has_writes = |data: &Data| !data.log.is_empty();
         !self.half_rewound && self.data.as_ref().is_some_and(has_writes)
     }

@@ -132,8 +132,8 @@ impl World {
             Effect::HeldUp(ms) => Ended::Next(ms),
             Effect::Newest | Effect::Change(_) => {
                 if let Some(leader) = self.region.leader {
-                    let life = self.nodes[node].life;
-                    self.send(node, leader, Event::AskNewest(node, life, turn));
+                    let boot = self.nodes[node].boot;
+                    self.send(node, leader, Event::AskNewest(node, boot, turn));
                 }
                 Ended::Await
             }
@@ -189,10 +189,10 @@ impl World {
         if !in_sync && !self.rules.leave_at_once {
             return Ended::Failed;
         }
-        let was_whole = self.nodes[node].disk.is_whole();
+        let was_complete = self.nodes[node].disk.is_complete();
         self.nodes[node].disk = crate::disk::Disk::default();
-        let others = self.nodes.iter().filter(|other| other.disk.is_whole());
-        if was_whole && others.count() < 2 {
+        let others = self.nodes.iter().filter(|other| other.disk.is_complete());
+        if was_complete && others.count() < 2 {
             self.thrown_away(node);
         }
         Ended::Next(5)
@@ -239,7 +239,7 @@ impl World {
             epoch,
             led: false,
         });
-        self.observe_life(node, member.incarnation);
+        self.observe_incarnation(node, member.incarnation);
         Ended::Next(self.pick(5, 60))
     }
 
@@ -249,9 +249,9 @@ impl World {
         let state = &mut self.nodes[node];
         match effect {
             Effect::RemoveData => {
-                let was_whole = state.disk.is_whole();
+                let was_complete = state.disk.is_complete();
                 state.disk.remove_data();
-                if was_whole {
+                if was_complete {
                     self.thrown_away(node);
                 }
             }

@@ -108,7 +108,7 @@ impl World {
         self.ended[node] = Some(self.now + seen);
         let zone = &mut self.nodes[node];
         zone.up = false;
-        zone.life += 1;
+        zone.boot += 1;
         zone.process_paused = false;
         zone.zone_paused = false;
         let deferred = std::mem::take(&mut zone.deferred);
@@ -205,14 +205,14 @@ impl World {
         record.names_second = record.topology.second.is_some() && self.pick(0, 1) == 0;
         let txn = Txn::new().replace(&stored, &record);
         let from = self.region.leader.unwrap_or(0);
-        let life = self.nodes[from].life;
+        let boot = self.nodes[from].boot;
         self.observed
             .note(self.now, || String::from("a user orders a failover"));
         self.after(
             1,
             Event::Propose(Proposal {
                 from,
-                life,
+                boot,
                 txn,
                 turn: None,
                 term: None,

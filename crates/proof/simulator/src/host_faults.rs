@@ -2,7 +2,7 @@
 
 use crate::observe::Breach;
 use crate::record::{NODES, database, index_of};
-use crate::run::{RECOVERY_MS, is_whole, state_of};
+use crate::run::{RECOVERY_MS, is_complete, state_of};
 use crate::world::World;
 
 /// While two hosts are healthy, writes must resume within this time.
@@ -20,7 +20,7 @@ impl World {
             self.order_failover();
         }
         self.run_for(1_000);
-        self.run_until(RECOVERY_MS, is_whole);
+        self.run_until(RECOVERY_MS, is_complete);
         for any in 0..NODES {
             let lasts = self.pick(100, 6_000);
             self.kill(any, lasts);
@@ -31,7 +31,7 @@ impl World {
         self.nodes[node].has_older_disk = !self.rules.trust_older_disks;
         self.run_for(6_000);
         self.run_until(RECOVERY_MS, |world| {
-            is_whole(world) && world.nodes.iter().all(|node| !node.has_older_disk)
+            is_complete(world) && world.nodes.iter().all(|node| !node.has_older_disk)
         });
     }
 
@@ -52,7 +52,7 @@ impl World {
         });
         self.nodes[node].is_view_stalled = false;
         self.watched(node, self.region.store.clone());
-        self.run_until(RECOVERY_MS, is_whole);
+        self.run_until(RECOVERY_MS, is_complete);
     }
 
     fn run_for(&mut self, ms: u64) {

@@ -28,4 +28,4 @@ mod writers;
 
 pub use observe::Breach;
 pub use rules::Rules;
-pub use run::{Ran, run_seed};
+pub use run::{RunResult, run_seed};

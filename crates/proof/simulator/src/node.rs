@@ -55,7 +55,7 @@ pub(crate) struct Leading {
 pub(crate) struct Node {
     pub(crate) up: bool,
     /// The node's incarnation, incremented when it is killed. Events for an earlier one are dropped.
-    pub(crate) life: u32,
+    pub(crate) boot: u32,
     pub(crate) process_paused: bool,
     pub(crate) zone_paused: bool,
     /// Its clock's rate, in thousandths.
@@ -80,7 +80,7 @@ impl Node {
     pub(crate) fn new(rate: u64) -> Node {
         Node {
             up: true,
-            life: 0,
+            boot: 0,
             process_paused: false,
             zone_paused: false,
             rate,

@@ -42,7 +42,7 @@ pub enum Breach {
     },
     /// A new copy of the database reuses an earlier copy's incarnation number, so stale catalog entries about the earlier copy
     /// apply to it.
-    SameLife {
+    ReusedIncarnation {
         /// The node that made the copy.
         node: String,
         /// The reused incarnation number.
@@ -77,7 +77,7 @@ pub(crate) struct Observed {
     acknowledged: BTreeSet<WriteId>,
     fencing: FencingHistory,
     /// The node and incarnation number of every database copy that was created from scratch.
-    lives: BTreeSet<(usize, u32)>,
+    incarnations: BTreeSet<(usize, u32)>,
     next: u64,
 }
 
@@ -92,7 +92,7 @@ impl Default for Observed {
             attempts: BTreeMap::new(),
             acknowledged: BTreeSet::new(),
             fencing: FencingHistory::default(),
-            lives: BTreeSet::new(),
+            incarnations: BTreeSet::new(),
             next: 0,
         }
     }
@@ -212,10 +212,10 @@ impl World {
     }
 
     /// Records that a node has made a new copy of the database, and checks that its incarnation number was never used before.
-    pub(crate) fn observe_life(&mut self, node: usize, incarnation: u32) {
-        if !self.observed.lives.insert((node, incarnation)) {
+    pub(crate) fn observe_incarnation(&mut self, node: usize, incarnation: u32) {
+        if !self.observed.incarnations.insert((node, incarnation)) {
             let node = node_id(node).to_string();
-            self.breach(Breach::SameLife { node, incarnation });
+            self.breach(Breach::ReusedIncarnation { node, incarnation });
         }
     }
 

@@ -24,7 +24,7 @@ const ON_ITS_WAY_MS: u64 = 500;
 
 /// The result of simulating one seed.
 #[derive(Debug, Clone)]
-pub struct Ran {
+pub struct RunResult {
     /// The violated guarantees; empty if all held.
     pub breaches: Vec<Breach>,
     /// Writes that were acknowledged.
@@ -39,7 +39,7 @@ pub struct Ran {
 
 /// Runs the simulation with one random seed. The same seed and rules give the same execution.
 #[must_use]
-pub fn run_seed(seed: u64, rules: Rules) -> Ran {
+pub fn run_seed(seed: u64, rules: Rules) -> RunResult {
     let mut world = World::new(seed, rules);
     while world.now < FAULTS_MS {
         world.step();
@@ -47,7 +47,7 @@ pub fn run_seed(seed: u64, rules: Rules) -> Ran {
     world.calm();
     let calm_at = world.now;
     let written = world.observed.endpoint_writes;
-    while !(is_whole(&world) && world.observed.endpoint_writes > written) {
+    while !(is_complete(&world) && world.observed.endpoint_writes > written) {
         world.step();
         if world.now - calm_at > RECOVERY_MS {
             let state = state_of(&world);
@@ -68,7 +68,7 @@ pub fn run_seed(seed: u64, rules: Rules) -> Ran {
         world.step();
     }
     world.verify();
-    Ran {
+    RunResult {
         breaches: world.observed.breaches.clone(),
         acknowledged: world.observed.acknowledged(),
         promotions: world.observed.promotions,
@@ -80,7 +80,7 @@ pub fn run_seed(seed: u64, rules: Rules) -> Ran {
 /// Kills the standby, and for half of the seeds the primary's engine soon after. Checks that the primary resumes writes.
 fn go_on_alone(world: &mut World) {
     let settled_at = world.now + SETTLES_MS;
-    while world.now < settled_at || !is_whole(world) {
+    while world.now < settled_at || !is_complete(world) {
         world.step();
     }
     world.lose_standby(ALONE_MS);
@@ -98,7 +98,7 @@ fn go_on_alone(world: &mut World) {
         }
     }
     let back_at = lost_at + ALONE_MS;
-    while world.now < back_at || !is_whole(world) {
+    while world.now < back_at || !is_complete(world) {
         world.step();
         if world.now - back_at.min(world.now) > RECOVERY_MS {
             let state = state_of(world);
@@ -107,7 +107,7 @@ fn go_on_alone(world: &mut World) {
     }
 }
 
-pub(crate) fn is_whole(world: &World) -> bool {
+pub(crate) fn is_complete(world: &World) -> bool {
     let Some(database) = database(&world.region.store) else {
         return false;
     };

@@ -15,10 +15,10 @@ impl World {
         if !self.nodes[node].up || (self.lags(node) && !self.rules.renew_without_view) {
             return;
         }
-        let life = self.nodes[node].life;
+        let boot = self.nodes[node].boot;
         let sent = self.nodes[node].local(self.now);
         if let Some(leader) = self.region.leader {
-            self.send(node, leader, Event::Renewal(node, life, sent, leader));
+            self.send(node, leader, Event::Renewal(node, boot, sent, leader));
         }
     }
 
@@ -26,19 +26,19 @@ impl World {
         self.nodes[node].view.revision() < self.nodes[node].renewed_at
     }
 
-    pub(crate) fn renewal(&mut self, node: usize, life: u32, sent: Local, to: usize) {
+    pub(crate) fn renewal(&mut self, node: usize, boot: u32, sent: Local, to: usize) {
         let received = self.nodes[to].local(self.now);
         let Some(term) = self.nodes[to].leading.as_ref().map(|l| l.term) else {
             return;
         };
         let delay = self.pick(1, 20);
-        self.after(delay, Event::Confirm(node, life, sent, to, received, term));
+        self.after(delay, Event::Confirm(node, boot, sent, to, received, term));
     }
 
     pub(crate) fn confirm(
         &mut self,
         node: usize,
-        life: u32,
+        boot: u32,
         sent: Local,
         to: usize,
         (received, term): (Local, u64),
@@ -53,7 +53,7 @@ impl World {
             return;
         };
         leading.table.renew(node_id(node), at, Observations::new());
-        if self.nodes[node].life == life {
+        if self.nodes[node].boot == boot {
             self.send(
                 to,
                 node,

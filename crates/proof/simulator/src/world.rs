@@ -19,7 +19,7 @@ use crate::rules::Rules;
 #[derive(Debug, Clone)]
 pub(crate) struct Proposal {
     pub(crate) from: usize,
-    pub(crate) life: u32,
+    pub(crate) boot: u32,
     pub(crate) txn: Txn,
     /// The agent's request counter, by which it ignores stale replies. None if the controller made the proposal.
     pub(crate) turn: Option<u64>,
@@ -272,7 +272,7 @@ impl World {
             Event::Act(node, turn) => self.act(node, turn),
             Event::GiveUp(node, turn) => self.give_up(node, turn),
             Event::Newest(node, turn, store) => self.newest(node, turn, store),
-            Event::AskNewest(node, life, turn) => self.ask_newest(node, life, turn),
+            Event::AskNewest(node, boot, turn) => self.ask_newest(node, boot, turn),
             Event::Propose(proposal) => self.propose(proposal),
             Event::Answered(node, turn, outcome, store) => {
                 self.answered(node, turn, outcome, store)
@@ -280,9 +280,9 @@ impl World {
             Event::Decided(node) => self.decided(node),
             Event::Watch(node, store) => self.watched(node, store),
             Event::Renew(node) => self.renew(node),
-            Event::Renewal(node, life, sent, to) => self.renewal(node, life, sent, to),
-            Event::Confirm(node, life, sent, to, received, term) => {
-                self.confirm(node, life, sent, to, (received, term));
+            Event::Renewal(node, boot, sent, to) => self.renewal(node, boot, sent, to),
+            Event::Confirm(node, boot, sent, to, received, term) => {
+                self.confirm(node, boot, sent, to, (received, term));
             }
             Event::Renewed(node, sent, store) => self.renewed(node, sent, store),
             Event::Control(node) => self.control(node),

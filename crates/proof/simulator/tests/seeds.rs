@@ -1,7 +1,7 @@
 //! Runs simulation seeds with all safety rules kept, and with each one broken on purpose. `SEED=n cargo test -p quorate-simulator
 //! one_seed -- --nocapture` prints the event log of one; `SEEDS=n` runs more of them, `FROM=n` others.
 
-use quorate_simulator::{Breach, Ran, Rules, run_seed};
+use quorate_simulator::{Breach, Rules, RunResult, run_seed};
 
 /// The number of seeds that a test run uses by default.
 const SEEDS_DEFAULT: u64 = 300;
@@ -12,7 +12,7 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-fn report(seed: u64, ran: &Ran) -> String {
+fn report(seed: u64, ran: &RunResult) -> String {
     let story = &ran.story[ran.story.len().saturating_sub(120)..];
     format!(
         "seed {seed}: {:?}\n{}\nreplay: SEED={seed} cargo test -p quorate-simulator one_seed -- --nocapture",

@@ -20,7 +20,7 @@ impl World {
         if may_grow && self.stage.chance.percent(self.grow_percent) {
             self.stage.groups += 1;
             let group = self.stage.catalog.grow();
-            self.stage.tell(|| format!("group {group} is added"));
+            self.stage.trace(|| format!("group {group} is added"));
             self.place_group(group);
         }
         for group in self.stage.group_indices() {
@@ -53,7 +53,7 @@ impl World {
             return;
         };
         stage.counts.doubled += 1;
-        stage.tell(|| format!("group {group}: {copy} beside {suspect}"));
+        stage.trace(|| format!("group {group}: {copy} beside {suspect}"));
         let node = stage.chance.below(self.nodes.len());
         let place = Place { group, copy };
         stage.places.insert(place, node);
@@ -85,7 +85,7 @@ impl World {
         };
         let before = before.copies();
         let after = after.copies();
-        stage.tell(|| format!("group {group}: {after:?}"));
+        stage.trace(|| format!("group {group}: {after:?}"));
         for copy in before.difference(&after) {
             let place = Place { group, copy: *copy };
             stage.damaged.remove(&place);

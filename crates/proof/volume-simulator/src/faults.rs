@@ -47,7 +47,7 @@ impl World {
         }
         self.stage.counts.crashes += 1;
         self.nodes[node].crash(&mut self.stage.chance);
-        self.stage.tell(|| format!("node {node} crashes"));
+        self.stage.trace(|| format!("node {node} crashes"));
         let down = self.stage.chance.between(5, down_ms_max);
         self.schedule(down, Event::Restart { node });
         if self.stage.chance.percent(flips_percent) {
@@ -97,7 +97,7 @@ impl World {
         let lasts = chance.between(30, 600);
         self.network.cut(&inside, others, both_ways);
         self.stage
-            .tell(|| format!("{inside:?} are cut off, both ways: {both_ways}"));
+            .trace(|| format!("{inside:?} are cut off, both ways: {both_ways}"));
         self.schedule(lasts, Event::Heal);
     }
 
@@ -123,7 +123,7 @@ impl World {
         self.network.heal();
         self.network.cut(&one, self.without_readers(), both_ways);
         self.stage
-            .tell(|| format!("{one:?} are cut off, {other:?} afterwards"));
+            .trace(|| format!("{one:?} are cut off, {other:?} afterwards"));
         let cut = other;
         self.schedule(lasts, Event::Swap { cut, damaged });
     }
@@ -131,7 +131,7 @@ impl World {
     pub(crate) fn swap(&mut self, cut: &BTreeSet<usize>, damaged: &[usize]) {
         self.network.heal();
         self.network.cut(cut, self.without_readers(), true);
-        self.stage.tell(|| format!("{cut:?} are cut off"));
+        self.stage.trace(|| format!("{cut:?} are cut off"));
         for node in damaged {
             self.crash(*node, 10, 100);
         }
@@ -154,7 +154,7 @@ impl World {
         inside.insert(self.host_endpoint(alone));
         self.network.cut(&inside, self.without_readers(), true);
         self.stage
-            .tell(|| format!("host {alone} is left alone with {inside:?}"));
+            .trace(|| format!("host {alone} is left alone with {inside:?}"));
         let other = (alone + 1 + self.stage.chance.below(hosts - 1)) % hosts;
         self.hosts[other].open(&mut self.stage);
         let lasts = self.stage.chance.between(100, 600);
@@ -166,7 +166,7 @@ impl World {
         let lasts = self.stage.chance.between(30, 700);
         self.hosts[host].paused_until = self.stage.now + lasts;
         self.stage
-            .tell(|| format!("host {host} stands still for {lasts} ms"));
+            .trace(|| format!("host {host} stands still for {lasts} ms"));
     }
 
     /// Injects a fault: a volume segment's disk is lost for good.
@@ -201,7 +201,7 @@ impl World {
         }
         for place in lost {
             stage.counts.lost += 1;
-            stage.tell(|| format!("{place:?} is lost"));
+            stage.trace(|| format!("{place:?} is lost"));
             stage.lost.insert(place);
             stage.damaged.remove(&place);
             if let Some(node) = stage.places.remove(&place) {
@@ -235,7 +235,7 @@ impl World {
             history: before.state.history.epoch(),
         };
         stage.counts.damaged += 1;
-        stage.tell(|| format!("{place:?} on node {node} is damaged: {damage:?}"));
+        stage.trace(|| format!("{place:?} on node {node} is damaged: {damage:?}"));
         self.nodes[node]
             .promised
             .insert(place, after.state.promised);

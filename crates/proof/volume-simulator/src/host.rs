@@ -64,7 +64,7 @@ impl Host {
                 if session.is_fenced || (!is_last && hears) {
                     stage.counts.fenced += 1;
                     let epoch = session.epoch();
-                    stage.tell(|| format!("epoch {epoch} ends"));
+                    stage.trace(|| format!("epoch {epoch} ends"));
                     self.role = Role::Idle;
                     return;
                 }
@@ -80,10 +80,10 @@ impl Host {
                 Role::Opening(opener),
                 Body::Sealed {
                     from,
-                    speaker,
+                    epochs,
                     result,
                 },
-            ) => opener.sealed(from, speaker, result, stage),
+            ) => opener.sealed(from, epochs, result, stage),
             (Role::Opening(opener), Body::Reached(reached)) => opener.reached(reached),
             (Role::Writing(session), Body::Reached(reached)) => {
                 session.reached(reached, stage);

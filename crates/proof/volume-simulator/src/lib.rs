@@ -34,5 +34,5 @@ mod world;
 
 pub use checks::Breach;
 pub use rules::Rules;
-pub use run::{Ran, run_seed};
+pub use run::{RunResult, run_seed};
 pub use stage::Counts;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
 use quorate_volume::protocol::{
-    Lsn, PageId, PagesDuty, Pull, Record, RecordHeader, Sealed, Segment, SegmentState, Speaker,
-    Stored,
+    Lsn, PageId, PagesDuty, Pull, Record, RecordHeader, Sealed, Segment, SegmentState, Stored,
+    WriterEpochs,
 };
 
 use crate::disk::{Content, Entry};
@@ -126,14 +126,14 @@ impl Live {
     }
 
     /// The segment's state in the form of a `Sealed` reply, without promising an epoch.
-    pub(crate) fn tell(&self) -> Option<Sealed> {
+    pub(crate) fn as_sealed(&self) -> Option<Sealed> {
         let state = self.segment.state();
-        let speaker = Speaker {
+        let epochs = WriterEpochs {
             epoch: state.promised,
             membership: state.membership,
         };
-        let told = self.segment.clone().seal(speaker);
-        told.ok().map(|(sealed, _)| sealed)
+        let reported = self.segment.clone().seal(epochs);
+        reported.ok().map(|(sealed, _)| sealed)
     }
 
     pub(crate) fn followers(&self, pull: Pull, wants_pages: bool, records_max: usize) -> Followers {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use quorate_volume::protocol::{
     Adopt, Append, Complete, CutHistory, GroupIndex, Lsn, PageId, Pull, Record, Refusal, Sealed,
-    Speaker, VolumeEpoch,
+    VolumeEpoch, WriterEpochs,
 };
 
 use crate::live::Pages;
@@ -22,7 +22,7 @@ pub(crate) struct Place {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reached {
     pub(crate) from: Place,
-    pub(crate) speaker: Speaker,
+    pub(crate) epochs: WriterEpochs,
     /// The node's boot count: a segment may have fewer records after a restart.
     pub(crate) boot: u64,
     pub(crate) result: Result<Lsn, Refusal>,
@@ -76,11 +76,11 @@ pub(crate) enum Body {
     Reached(Reached),
     Seal {
         to: Place,
-        speaker: Speaker,
+        epochs: WriterEpochs,
     },
     Sealed {
         from: Place,
-        speaker: Speaker,
+        epochs: WriterEpochs,
         result: Result<Sealed, Refusal>,
     },
     Pull {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_volume::protocol::{
-    Append, GroupIndex, Lsn, Membership, PagesDuty, Speaker, VolumeEpoch,
+    Append, GroupIndex, Lsn, Membership, PagesDuty, VolumeEpoch, WriterEpochs,
 };
 
 use crate::chance::Chance;
@@ -95,14 +95,14 @@ impl Node {
             | Body::Poll { to, .. } => *to,
             _ => return None,
         };
-        let asked = Addressee {
+        let requested = Addressee {
             place,
             boot: self.boot,
             duty: self.duty(place),
         };
         let copy = self.copies.get_mut(&place)?;
         let before = copy.records.len();
-        let (entries, answer) = respond(copy, asked, body, pull_records_max, rules);
+        let (entries, answer) = respond(copy, requested, body, pull_records_max, rules);
         let added = entries.iter().filter(|e| matches!(e, Entry::Record(_)));
         let voided = (before + added.count()).saturating_sub(copy.records.len());
         let voided = if entries.iter().any(|e| matches!(e, Entry::Pages { .. })) {
@@ -134,12 +134,12 @@ impl Node {
     fn let_out(&mut self, to: Endpoint, answer: Body, out: &mut Out) {
         if let Body::Sealed {
             from,
-            speaker,
+            epochs,
             result: Ok(_),
         } = &answer
         {
             let promised = self.promised.entry(*from).or_default();
-            *promised = speaker.epoch.max(*promised);
+            *promised = epochs.epoch.max(*promised);
         }
         out.push((to, answer));
     }
@@ -216,10 +216,10 @@ fn respond(
     pull_records_max: usize,
     rules: Rules,
 ) -> (Vec<Entry>, Option<Body>) {
-    let reached = |speaker: Speaker, result| {
+    let reached = |epochs: WriterEpochs, result| {
         Body::Reached(Reached {
             from: place,
-            speaker,
+            epochs,
             boot,
             result,
         })
@@ -233,20 +233,20 @@ fn respond(
         Body::Adopt { message, .. } => match copy.segment.adopt(&message) {
             Ok(stored) => {
                 let entries = copy.store(&stored, &[], rules);
-                let answer = reached(message.speaker, Ok(copy.segment.scl()));
+                let answer = reached(message.epochs, Ok(copy.segment.scl()));
                 (entries, Some(answer))
             }
-            Err(refusal) => (Vec::new(), Some(reached(message.speaker, Err(refusal)))),
+            Err(refusal) => (Vec::new(), Some(reached(message.epochs, Err(refusal)))),
         },
-        Body::Seal { speaker, .. } => {
+        Body::Seal { epochs, .. } => {
             let from = place;
-            let (entries, result) = match copy.segment.seal(speaker) {
+            let (entries, result) = match copy.segment.seal(epochs) {
                 Ok((sealed, stored)) => (copy.store(&stored, &[], rules), Ok(sealed)),
                 Err(refusal) => (Vec::new(), Err(refusal)),
             };
             let answer = Body::Sealed {
                 from,
-                speaker,
+                epochs,
                 result,
             };
             (entries, Some(answer))
@@ -273,12 +273,12 @@ fn respond(
             ..
         } if of == boot => (copy.pulled(followers, duty, rules), None),
         Body::Poll { view, .. } => {
-            let told = copy.tell().map(|sealed| Body::Polled {
+            let reported = copy.as_sealed().map(|sealed| Body::Polled {
                 from: place,
                 view,
                 sealed,
             });
-            (Vec::new(), told)
+            (Vec::new(), reported)
         }
         Body::Read { read, .. } => {
             let page = copy.read(&read, rules);
@@ -293,15 +293,15 @@ fn append(
     message: &Append,
     read_point: Lsn,
     rules: Rules,
-    reached: impl Fn(Speaker, Result<Lsn, quorate_volume::protocol::Refusal>) -> Body,
+    reached: impl Fn(WriterEpochs, Result<Lsn, quorate_volume::protocol::Refusal>) -> Body,
 ) -> (Vec<Entry>, Option<Body>) {
     match copy.segment.append(message) {
         Ok(stored) => {
             let entries = copy.store(&stored, &message.records, rules);
             copy.read_point = copy.read_point.max(read_point);
-            let answer = reached(message.speaker, Ok(copy.segment.scl()));
+            let answer = reached(message.epochs, Ok(copy.segment.scl()));
             (entries, Some(answer))
         }
-        Err(refusal) => (Vec::new(), Some(reached(message.speaker, Err(refusal)))),
+        Err(refusal) => (Vec::new(), Some(reached(message.epochs, Err(refusal)))),
     }
 }

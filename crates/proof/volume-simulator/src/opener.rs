@@ -1,10 +1,10 @@
 //! Drives a new writer's recovery of the volume (`Opening`): resends its requests, and starts over after a timeout.
 
 use quorate_volume::protocol::{
-    CutHistory, GroupSizes, Opening, Refusal, Sealed, Speaker, VolumeEpoch, Wanted, Writer,
+    CutHistory, GroupSizes, Opening, Refusal, Sealed, VolumeEpoch, Wanted, Writer, WriterEpochs,
 };
 
-use crate::checks::{acknowledged_is_kept, line_is_kept, log_is_whole};
+use crate::checks::{acknowledged_is_kept, line_is_kept, log_is_complete};
 use crate::ledger::Acknowledged;
 use crate::message::{Body, Place, Reached};
 use crate::stage::Stage;
@@ -23,7 +23,7 @@ impl Opener {
     pub(crate) fn begin(stage: &mut Stage) -> Opener {
         let (epoch, groups) = stage.catalog.take_over();
         stage.counts.openings += 1;
-        stage.tell(|| format!("epoch {epoch} begins"));
+        stage.trace(|| format!("epoch {epoch} begins"));
         Opener {
             epoch,
             opening: Opening::begin(epoch, GroupSizes::even(stage.pages_per_group), groups),
@@ -44,7 +44,7 @@ impl Opener {
             }
             let to = Place { group, copy };
             let body = match wanted {
-                Wanted::Seal(speaker) => Body::Seal { to, speaker },
+                Wanted::Seal(epochs) => Body::Seal { to, epochs },
                 Wanted::Adopt(message) => Body::Adopt { to, message },
             };
             stage.send(to, body);
@@ -54,11 +54,11 @@ impl Opener {
     pub(crate) fn sealed(
         &mut self,
         from: Place,
-        speaker: Speaker,
+        epochs: WriterEpochs,
         result: Result<Sealed, Refusal>,
         stage: &mut Stage,
     ) {
-        if speaker.epoch != self.epoch {
+        if epochs.epoch != self.epoch {
             return;
         }
         match result {
@@ -79,7 +79,7 @@ impl Opener {
         let Some(history) = decided else { return };
         self.is_decided = true;
         stage.counts.decided += 1;
-        stage.tell(|| format!("epoch {} decides {:?}", self.epoch, history.cuts()));
+        stage.trace(|| format!("epoch {} decides {:?}", self.epoch, history.cuts()));
         for (epoch, lsn) in stage.ledger.acknowledged.clone() {
             let acknowledged = Acknowledged { epoch, lsn };
             let checked = acknowledged_is_kept(acknowledged, [(&self.epoch, &history)]);
@@ -96,7 +96,7 @@ impl Opener {
     }
 
     pub(crate) fn reached(&mut self, reached: Reached) {
-        if reached.speaker.epoch != self.epoch {
+        if reached.epochs.epoch != self.epoch {
             return;
         }
         match reached.result {
@@ -113,7 +113,7 @@ impl Opener {
         let writer = self.opening.finished()?;
         let history = writer.history().clone();
         stage.counts.recoveries += 1;
-        stage.tell(|| format!("epoch {} writes from {}", self.epoch, writer.last().next()));
+        stage.trace(|| format!("epoch {} writes from {}", self.epoch, writer.last().next()));
         // An older recovery may finish after a newer one if it already had all its replies, so check against both neighbouring
         // epochs.
         let before = stage.ledger.finished.range(..self.epoch).next_back();
@@ -123,7 +123,7 @@ impl Opener {
         let after = stage.ledger.finished.range(self.epoch..).next();
         let checked = after.map_or(Ok(()), |(_, after)| line_is_kept(&history, after));
         stage.check(checked);
-        let checked = log_is_whole(&history, &stage.ledger.made);
+        let checked = log_is_complete(&history, &stage.ledger.made);
         stage.check(checked);
         stage.ledger.finished.insert(self.epoch, history);
         Some(writer)

@@ -90,12 +90,12 @@ impl Reader {
     fn poll(&mut self, stage: &mut Stage) {
         let memberships = stage.catalog.groups.clone();
         ask_all(self.view, &memberships, stage);
-        let is_sound = stage.damaged.is_empty();
+        let is_intact = stage.damaged.is_empty();
         self.role = Role::Looking(ReaderPoll {
             memberships,
             answers: BTreeMap::new(),
             acknowledged: stage.ledger.acknowledged_max(),
-            damaged: is_sound.then_some(stage.counts.damaged),
+            damaged: is_intact.then_some(stage.counts.damaged),
             gives_up: stage.now + 60,
             known: None,
         });
@@ -155,8 +155,8 @@ impl Reader {
         }
         // A protection group that replied early may lack records below a durable LSN that another group reported later. A query
         // sent after that report finds them.
-        let told = poll.answers.values().flat_map(BTreeMap::values);
-        let known = told.map(|sealed| sealed.complete.vdl).max();
+        let reported = poll.answers.values().flat_map(BTreeMap::values);
+        let known = reported.map(|sealed| sealed.complete.vdl).max();
         if poll.known != known && !stage.rules.polls_once {
             poll.known = known;
             poll.answers.clear();
@@ -167,9 +167,9 @@ impl Reader {
         let answers = poll.answers.iter();
         let answers = answers.map(|(group, of)| (*group, of.values().collect()));
         let found = find(&answers.collect());
-        let was_sound = poll.damaged == Some(stage.counts.damaged);
+        let was_intact = poll.damaged == Some(stage.counts.damaged);
         let acknowledged = poll.acknowledged;
-        if was_sound && found.vdl < acknowledged {
+        if was_intact && found.vdl < acknowledged {
             let view = found.vdl;
             stage.check(Err(Breach::ViewBehind { acknowledged, view }));
         }
@@ -179,7 +179,7 @@ impl Reader {
             history: found.history,
             tails: found.tails,
             of_writer: false,
-            is_sure: was_sound,
+            is_sure: was_intact,
             ends: stage.now + stage.chance.between(20, 300),
         });
     }
@@ -198,8 +198,8 @@ impl Reader {
                 stage.check(checked);
             }
             Page::Overruled if view.of_writer => {
-                let told = format!("the view of {} at {} is overruled", read.epoch, read.at);
-                stage.check(Err(Breach::Overruled(told)));
+                let text = format!("the view of {} at {} is overruled", read.epoch, read.at);
+                stage.check(Err(Breach::Overruled(text)));
             }
             Page::Overruled | Page::TooOld => self.end(stage),
             Page::Behind => {}

@@ -16,7 +16,7 @@ const QUIET_MS: u64 = 4_000;
 
 /// The result of running a seed.
 #[derive(Debug, Clone)]
-pub struct Ran {
+pub struct RunResult {
     /// The violated guarantees. The simulation stops at the first.
     pub breaches: Vec<Breach>,
     /// The event trace, if requested.
@@ -31,7 +31,7 @@ pub struct Ran {
 
 /// Simulates a volume with one random seed.
 #[must_use]
-pub fn run_seed(seed: u64, rules: Rules, with_story: bool) -> Ran {
+pub fn run_seed(seed: u64, rules: Rules, with_story: bool) -> RunResult {
     let mut world = World::new(seed, rules, with_story);
     let ran = catch_unwind(AssertUnwindSafe(|| world.run()));
     let mut breaches = std::mem::take(&mut world.stage.breaches);
@@ -41,7 +41,7 @@ pub fn run_seed(seed: u64, rules: Rules, with_story: bool) -> Ran {
         breaches.push(Breach::Panicked(said.unwrap_or_default()));
         0
     });
-    Ran {
+    RunResult {
         breaches,
         story: world.stage.story.take().unwrap_or_default(),
         counts: world.stage.counts,
@@ -73,7 +73,7 @@ impl World {
 
     /// Ends all faults: crashes, partitions and delays.
     fn calm(&mut self) {
-        self.stage.tell(|| "quiet".to_owned());
+        self.stage.trace(|| "quiet".to_owned());
         self.stage.is_quiet = true;
         self.network.heal();
         for host in &mut self.hosts {
@@ -137,7 +137,7 @@ impl World {
             None => "nobody writes".to_owned(),
         };
         for session in self.hosts.iter().filter_map(|host| host.session()) {
-            why += &format!("\n{}", session.told());
+            why += &format!("\n{}", session.describe());
         }
         for (place, node) in &self.stage.places {
             if let Some(copy) = self.nodes[*node].copies.get(place) {
@@ -165,7 +165,7 @@ mod tests {
     use crate::network::Network;
 
     /// A simulated world of six nodes, without random faults.
-    fn sound_world() -> World {
+    fn healthy_world() -> World {
         let worlds = (1..).map(|seed| World::new(seed, Rules::default(), false));
         let mut world = worlds
             .into_iter()
@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn without_a_zone_and_one_more_node_views_go_on_and_writes_wait_for_a_fourth_copy() {
-        let mut world = sound_world();
+        let mut world = healthy_world();
         run_for(&mut world, 500);
         // Crash one whole zone (nodes 0 and 3) and one more node.
         for node in [0, 3, 1] {
@@ -204,7 +204,7 @@ mod tests {
 
     #[test]
     fn without_a_zone_the_volume_opens_and_writes() {
-        let mut world = sound_world();
+        let mut world = healthy_world();
         run_for(&mut world, 500);
         for node in [0, 3] {
             world.nodes[node].crash(&mut world.stage.chance);

@@ -66,7 +66,7 @@ impl Session {
     }
 
     /// Describes the writer's state, to debug a stuck simulation.
-    pub(crate) fn told(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let writer = &self.writer;
         let reach = |group, copy| format!(" {copy}: {}", writer.reach_of(group, copy));
         let group = |group| {
@@ -194,7 +194,7 @@ impl Session {
         };
         let wanted = buffer.iter().filter(|r| r.header.lsn > after);
         let records: Vec<Record> = wanted.take(most).cloned().collect();
-        let Some(speaker) = self.writer.speaker(to.group) else {
+        let Some(epochs) = self.writer.epochs(to.group) else {
             return;
         };
         if records.is_empty() && !is_due {
@@ -205,7 +205,7 @@ impl Session {
         let vdl = self.writer.vdl();
         let views = stage.views.values().min().copied();
         let message = Append {
-            speaker,
+            epochs,
             complete: self.writer.complete(to.group),
             records,
         };
@@ -219,17 +219,17 @@ impl Session {
 
     pub(crate) fn reached(&mut self, reached: Reached, stage: &mut Stage) {
         let Place { group, copy } = reached.from;
-        if reached.speaker.epoch != self.epoch() {
+        if reached.epochs.epoch != self.epoch() {
             return;
         }
         match reached.result {
             Ok(scl) => self.took(reached, scl, stage),
             Err(Refusal::NotAdopted) => {
-                let Some(speaker) = self.writer.speaker(group) else {
+                let Some(epochs) = self.writer.epochs(group) else {
                     return;
                 };
                 let message = Adopt {
-                    speaker,
+                    epochs,
                     history: self.writer.history().clone(),
                     tail: self.writer.complete(group).tail,
                 };

@@ -107,7 +107,7 @@ pub(crate) struct Stage {
 }
 
 impl Stage {
-    pub(crate) fn tell(&mut self, what: impl FnOnce() -> String) {
+    pub(crate) fn trace(&mut self, what: impl FnOnce() -> String) {
         if let Some(story) = &mut self.story {
             story.push(format!("{:>6} {}", self.now, what()));
         }
@@ -115,7 +115,7 @@ impl Stage {
 
     pub(crate) fn check(&mut self, checked: Result<(), Breach>) {
         if let Err(breach) = checked {
-            self.tell(|| format!("BREACH {breach:?}"));
+            self.trace(|| format!("BREACH {breach:?}"));
             self.breaches.push(breach);
         }
     }

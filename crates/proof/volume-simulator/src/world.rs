@@ -7,7 +7,7 @@ use quorate_volume::protocol::{GroupIndex, PageId, PagesDuty, VolumeEpoch};
 
 use crate::catalog::Catalog;
 use crate::chance::Chance;
-use crate::checks::{copy_is_sound, page_is_right};
+use crate::checks::{copy_is_intact, page_is_right};
 use crate::host::Host;
 use crate::ledger::Ledger;
 use crate::message::{Body, Endpoint, Place};
@@ -306,7 +306,7 @@ impl World {
             return;
         }
         self.nodes[node].restart();
-        self.stage.tell(|| format!("node {node} starts"));
+        self.stage.trace(|| format!("node {node} starts"));
         let places: Vec<Place> = self.nodes[node].copies.keys().copied().collect();
         for place in places {
             self.check_copy(node, place);
@@ -386,7 +386,7 @@ impl World {
             return;
         };
         let promised = self.nodes[node].promised.get(&place).copied();
-        let checked = copy_is_sound(
+        let checked = copy_is_intact(
             copy.segment.state(),
             copy.base,
             copy.segment.scl(),

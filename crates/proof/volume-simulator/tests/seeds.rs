@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use quorate_volume_simulator::{Breach, Counts, Ran, Rules, run_seed};
+use quorate_volume_simulator::{Breach, Counts, Rules, RunResult, run_seed};
 
 /// The number of seeds that a test run uses by default.
 const SEEDS_DEFAULT: u64 = 300;
@@ -36,7 +36,7 @@ fn broken() -> Rules {
     }
 }
 
-fn run(seed: u64) -> Ran {
+fn run(seed: u64) -> RunResult {
     run_seed(seed, Rules::default(), false)
 }
 
@@ -201,16 +201,16 @@ fn a_view_of_answers_of_different_moments_is_caught() {
         caught(rules, seed..seed + 1, |breach| {
             matches!(breach, Breach::WrongPage(_))
         });
-        let mended = Rules {
+        let fixed = Rules {
             polls_once: false,
             ..rules
         };
-        assert_eq!(run_seed(seed, mended, false).breaches, []);
+        assert_eq!(run_seed(seed, fixed, false).breaches, []);
     }
 }
 
 /// Runs a regression seed with the settings that it was found with: a reader queries the segments only once to open a snapshot.
-fn run_as_found(seed: u64) -> Ran {
+fn run_as_found(seed: u64) -> RunResult {
     let rules = Rules {
         polls_once: true,
         without_page_holders: true,

@@ -24,8 +24,8 @@ pub(crate) async fn show_backups(args: BackupsArgs) -> anyhow::Result<()> {
 
 fn print_rows(rows: Vec<BackupRow>) {
     let rows = rows.into_iter().map(|row| {
-        let time = |moment: Option<UnixMillis>| {
-            moment.map_or_else(|| String::from("-"), |at| at.to_string())
+        let time = |millis: Option<UnixMillis>| {
+            millis.map_or_else(|| String::from("-"), |at| at.to_string())
         };
         let tested = match (&row.failure, row.proved_at.zip(row.proved_in_ms)) {
             (Some(why), _) => format!("failed: {why}"),

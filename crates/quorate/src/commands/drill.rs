@@ -98,7 +98,7 @@ fn show<V: Serialize + Display>(
 }
 
 /// Returns a callback that prints timeline lines as they arrive, unless the output is JSON.
-fn teller(json: bool) -> impl Fn(u64, &str) + Send + Sync {
+fn timeline_printer(json: bool) -> impl Fn(u64, &str) + Send + Sync {
     move |ms, line| {
         if !json {
             say(&format!("{:>4}.{:03} s  {line}", ms / 1_000, ms % 1_000));
@@ -128,7 +128,7 @@ async fn failover<R: DrillRegion>(
             &subject(region),
             &ZoneFaults { layout },
             &drill,
-            &teller(args.json),
+            &timeline_printer(args.json),
         )
         .await
     };
@@ -146,7 +146,14 @@ async fn calm(layout: &Layout, args: &CalmArgs) -> anyhow::Result<CalmVerdict> {
         let resources = region.make().await?;
         let _noise = Noise::start(args.beside)?;
         let lasts = Duration::from_secs(args.seconds);
-        run_calm(&region, resources, &faults, lasts, &teller(args.json)).await
+        run_calm(
+            &region,
+            resources,
+            &faults,
+            lasts,
+            &timeline_printer(args.json),
+        )
+        .await
     }
     .await;
     region.remove().await;
@@ -167,7 +174,7 @@ async fn dynamodb(layout: &Layout, args: &DynamoDbDrillArgs) -> anyhow::Result<D
             .unwrap_or_else(|| rand::rng().random::<u32>().into()),
         broken_reads: args.broken_reads,
     };
-    run_dynamodb(table, &faults, &drill, &teller(args.json)).await
+    run_dynamodb(table, &faults, &drill, &timeline_printer(args.json)).await
 }
 
 async fn scaling(json: bool) -> anyhow::Result<ScalingVerdict> {
@@ -179,7 +186,7 @@ async fn scaling(json: bool) -> anyhow::Result<ScalingVerdict> {
         table.clone(),
         async || table.write_capacity().await,
         &ZoneFaults { layout },
-        &teller(json),
+        &timeline_printer(json),
     )
     .await;
     region.remove().await?;
@@ -192,10 +199,10 @@ async fn global(layout: &Layout, args: &GlobalDrillArgs) -> anyhow::Result<Globa
         clients: args.clients,
         cut: Duration::from_secs(args.seconds),
     };
-    let tell = teller(args.json);
+    let on_progress = timeline_printer(args.json);
     // Catch Ctrl-C to clean up: links that stayed cut would stop the replication of the user's own tables.
     let verdict = tokio::select! {
-        verdict = run_global(&table, drill, &tell) => verdict,
+        verdict = run_global(&table, drill, &on_progress) => verdict,
         _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("it was interrupted")),
     };
     table.remove().await?;
@@ -204,10 +211,10 @@ async fn global(layout: &Layout, args: &GlobalDrillArgs) -> anyhow::Result<Globa
 
 async fn lost_region(layout: &Layout, args: &RegionDrillArgs) -> anyhow::Result<RegionVerdict> {
     let regions = LiveRegions::open(layout, &Config::load(args.config.as_deref())?, args.engine)?;
-    let tell = teller(args.json);
+    let on_progress = timeline_printer(args.json);
     // Catch Ctrl-C to clean up: the killed region may hold the user's own databases too.
     let verdict = tokio::select! {
-        verdict = run_lost_region(&regions, args.clients, Duration::from_secs(args.seconds), &tell) => verdict,
+        verdict = run_lost_region(&regions, args.clients, Duration::from_secs(args.seconds), &on_progress) => verdict,
         _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("it was interrupted")),
     };
     regions.remove().await?;

@@ -6,7 +6,7 @@ use quorate_elasticache::api::members::TABLES;
 use quorate_rds::api::members::{
     AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS, OTHERS,
 };
-use quorate_wire::members::{Fate, Listed, Table};
+use quorate_wire::members::{Handling, Listed, Table};
 
 use crate::cli::MembersArgs;
 use crate::table::{print_json, print_table, say};
@@ -27,14 +27,14 @@ pub(crate) fn members(args: &MembersArgs) -> anyhow::Result<()> {
         ));
         return Ok(());
     }
-    let is_asked = |listed: &Listed| {
+    let is_requested = |listed: &Listed| {
         args.action
             .as_ref()
             .is_none_or(|action| action.eq_ignore_ascii_case(listed.action))
     };
     let listed = services.map(|(service, tables)| {
         let members = tables.into_iter().flat_map(Table::listing);
-        (service, members.filter(is_asked).collect::<Vec<_>>())
+        (service, members.filter(is_requested).collect::<Vec<_>>())
     });
     anyhow::ensure!(
         listed.iter().any(|(_, members)| !members.is_empty()),
@@ -50,9 +50,9 @@ pub(crate) fn members(args: &MembersArgs) -> anyhow::Result<()> {
 
 fn row(listed: &Listed) -> [String; 4] {
     let mut fate = String::from(match listed.fate {
-        Fate::ActedOn => "acted on",
-        Fate::Recorded => "recorded, without effect",
-        Fate::Refused => "refused",
+        Handling::ActedOn => "acted on",
+        Handling::Recorded => "recorded, without effect",
+        Handling::Refused => "refused",
     });
     if !listed.unless.is_empty() {
         fate += &format!(" (accepted: {})", listed.unless.join(", "));
@@ -76,7 +76,7 @@ fn without_effect<'t>(tables: impl Iterator<Item = &'t Table>) -> String {
     for table in tables {
         let recorded: Vec<Listed> = table
             .listing()
-            .filter(|listed| listed.fate == Fate::Recorded)
+            .filter(|listed| listed.fate == Handling::Recorded)
             .collect();
         let names: BTreeSet<String> = recorded
             .iter()

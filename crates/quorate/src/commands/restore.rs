@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{anyhow, bail, ensure};
 
 use quorate_archive::{Archive, ArchiveConfig};
-use quorate_control::{AwaitedNodes, CatalogError, Comeback, Draft};
+use quorate_control::{AwaitedNodes, CatalogError, Draft, RestoreProgress};
 use quorate_installation::config::Config;
 use quorate_installation::data_key::RootKeys;
 use quorate_installation::host::{Inviter, host_config};
@@ -13,7 +13,7 @@ use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
 use quorate_installation::region_setup::{load_ca, load_map};
 use quorate_rds::model::reported_name;
-use quorate_recovery::{Outlook, Restoration, RestoreOptions, flush, lay_out, read_key};
+use quorate_recovery::{ResourceRecovery, Restoration, RestoreOptions, flush, lay_out, read_key};
 
 use super::host::{host_command, print_invitations};
 use crate::cli::RestoreArgs;
@@ -22,7 +22,7 @@ use crate::table::{print_table, say};
 use crate::up::Children;
 
 const POLL_EVERY: Duration = Duration::from_millis(250);
-const TELL_EVERY: Duration = Duration::from_secs(10);
+const REPORT_EVERY: Duration = Duration::from_secs(10);
 /// The timeout for placing a restored resource on a node.
 const PLACING_MAX: Duration = Duration::from_secs(20);
 /// The most resource names shown in one progress line.
@@ -147,7 +147,7 @@ async fn follow_all(layout: &Layout, restorations: &[Restoration]) -> anyhow::Re
         flush(&region).await;
         missing += states
             .iter()
-            .filter(|state| !matches!(state, Comeback::Back | Comeback::Later))
+            .filter(|state| !matches!(state, RestoreProgress::Back | RestoreProgress::Later))
             .count();
         say("");
         let rows = restoration.resources.iter().zip(states).map(row);
@@ -173,11 +173,14 @@ async fn follow_all(layout: &Layout, restorations: &[Restoration]) -> anyhow::Re
 }
 
 /// Shows progress until no resource is still being restored.
-async fn follow(region: &GatewayRegion, resources: &[Outlook]) -> anyhow::Result<Vec<Comeback>> {
+async fn follow(
+    region: &GatewayRegion,
+    resources: &[ResourceRecovery],
+) -> anyhow::Result<Vec<RestoreProgress>> {
     let catalog = region.remote.catalog();
     let began = Instant::now();
-    let mut told = String::new();
-    let mut told_at = began;
+    let mut text = String::new();
+    let mut reported_at = began;
     let mut placeable_since = vec![None; resources.len()];
     loop {
         let line = match catalog.read::<AwaitedNodes>(AwaitedNodes::ID).await {
@@ -189,16 +192,16 @@ async fn follow(region: &GatewayRegion, resources: &[Outlook]) -> anyhow::Result
                 let now = Draft::of(catalog.view());
                 let states = resources
                     .iter()
-                    .map(|resource| resource.comeback(&now))
+                    .map(|resource| resource.progress(&now))
                     .collect::<Result<Vec<_>, _>>()?;
                 let is_open = states
                     .iter()
                     .zip(&mut placeable_since)
                     .map(|(state, since)| match state {
-                        Comeback::Unplaced(_) => {
+                        RestoreProgress::Unplaced(_) => {
                             since.get_or_insert_with(Instant::now).elapsed() < PLACING_MAX
                         }
-                        state => *state == Comeback::UnderWay,
+                        state => *state == RestoreProgress::UnderWay,
                     });
                 let open = resources
                     .iter()
@@ -215,23 +218,25 @@ async fn follow(region: &GatewayRegion, resources: &[Outlook]) -> anyhow::Result
                 format!("{} of {all} done; restoring {names}", all - open.len())
             }
         };
-        if line != told || told_at.elapsed() > TELL_EVERY {
+        if line != text || reported_at.elapsed() > REPORT_EVERY {
             say(&format!("{:>5} s  {line}", began.elapsed().as_secs()));
-            (told, told_at) = (line, Instant::now());
+            (text, reported_at) = (line, Instant::now());
         }
         tokio::time::sleep(POLL_EVERY).await;
     }
 }
 
-fn row((Outlook { kind, fate }, state): (&Outlook, Comeback)) -> [String; 5] {
+fn row(
+    (ResourceRecovery { kind, fate }, state): (&ResourceRecovery, RestoreProgress),
+) -> [String; 5] {
     let result = match state {
-        Comeback::Back => String::from("back"),
-        Comeback::Later => String::from("waits for a link to that region"),
-        Comeback::UnderWay => String::from("under way"),
-        Comeback::Unplaced(engine) => {
+        RestoreProgress::Back => String::from("back"),
+        RestoreProgress::Later => String::from("waits for a link to that region"),
+        RestoreProgress::UnderWay => String::from("under way"),
+        RestoreProgress::Unplaced(engine) => {
             format!("no node runs {engine}: see `quorate engine add`, then repeat this command")
         }
-        Comeback::Failed(why) => {
+        RestoreProgress::Failed(why) => {
             format!("FAILED: {}", why.as_deref().unwrap_or("its events say why"))
         }
     };

@@ -15,7 +15,7 @@ use quorate_installation::region_setup::make_open_folder;
 use quorate_region::{Identity, PeerRole};
 
 use crate::cli::{GatewayArgs, NodeArgs};
-use crate::gateway::{Door, Gateway};
+use crate::gateway::{ApiListener, Gateway};
 use crate::node;
 use crate::priority;
 use crate::shutdown;
@@ -145,16 +145,16 @@ pub(super) async fn run_gateway(
         "no region was joined in {}: pass --join",
         layout.root().display()
     );
-    let (door, serving) = Door::open(config, &stop).await?;
-    let gateway = Gateway::start(layout, config, &door, &regions, &stop).await?;
-    door.switch.connect(gateway.backends);
+    let (listener, serving) = ApiListener::open(config, &stop).await?;
+    let gateway = Gateway::start(layout, config, &listener, &regions, &stop).await?;
+    listener.switch.connect(gateway.backends);
     layout.save_running(&gateway.running)?;
     if let Some(key) = key {
         layout.save_credentials(&key)?;
         stop.run_until_cancelled(store_key(&regions, &key, config))
             .await;
     }
-    door.switch.set_ready();
+    listener.switch.set_ready();
     say(&format!(
         "gateway runs. API: http://{}",
         gateway.running.api

@@ -251,9 +251,9 @@ fn partition_row(table: &str, partition: &PartitionSurvey) -> [String; 10] {
 }
 
 fn state_of(partition: &PartitionSurvey) -> String {
-    let mut told = String::from(partition.state);
+    let mut text = String::from(partition.state);
     if let Some(moving) = &partition.moving {
-        told += &if moving.leaves == moving.joins {
+        text += &if moving.leaves == moving.joins {
             format!("\n{} is being refilled", moving.joins)
         } else {
             format!("\n{} moves to {}", moving.leaves, moving.joins)
@@ -261,9 +261,9 @@ fn state_of(partition: &PartitionSurvey) -> String {
     }
     if !partition.missing.is_empty() {
         let missing: Vec<String> = partition.missing.iter().map(ToString::to_string).collect();
-        told += &format!("\ndegraded: {} is missing", missing.join(", "));
+        text += &format!("\ndegraded: {} is missing", missing.join(", "));
     }
-    told
+    text
 }
 
 fn node_row(node: &NodeStatus) -> [String; 7] {

@@ -120,8 +120,8 @@ async fn with_rate(region: &GatewayRegion, first: ClusterVolume) -> anyhow::Resu
     Ok(last)
 }
 
-fn list_row(shown: &RegionVolume) -> [String; 8] {
-    let volume = &shown.volume;
+fn list_row(displayed: &RegionVolume) -> [String; 8] {
+    let volume = &displayed.volume;
     let lsn = |pick: fn(&LogStatus) -> u64| {
         volume
             .log
@@ -132,7 +132,7 @@ fn list_row(shown: &RegionVolume) -> [String; 8] {
     let counts = counts.iter().filter(|(count, _)| *count > 0);
     let counts: Vec<String> = counts.map(|(n, word)| format!("{n} {word}")).collect();
     [
-        shown.region.to_string(),
+        displayed.region.to_string(),
         volume.cluster.clone(),
         volume.writer.clone().unwrap_or_else(|| String::from("-")),
         volume.epoch.to_string(),
@@ -268,8 +268,8 @@ mod tests {
 
     #[test]
     fn progress_without_an_end_tells_what_is_done() {
-        let told = |done, total| progress(Progress { done, total });
-        assert_eq!(told(7, 0), "7 pages");
-        assert_eq!(told(7, 9), "7 of 9 pages");
+        let reported = |done, total| progress(Progress { done, total });
+        assert_eq!(reported(7, 0), "7 pages");
+        assert_eq!(reported(7, 9), "7 of 9 pages");
     }
 }

@@ -13,7 +13,7 @@ use crate::table::say;
 
 const POLL_EVERY: Duration = Duration::from_millis(250);
 /// How long the region must stay healthy. Longer than a lease: a node that has just stopped counts as alive until its lease ends.
-const WHOLE_FOR: Duration = Duration::from_secs(3);
+const HEALTHY_FOR: Duration = Duration::from_secs(3);
 
 /// Returns when every region of the data folder can lose a zone again.
 pub(crate) async fn wait(args: WaitArgs) -> anyhow::Result<()> {
@@ -26,11 +26,11 @@ pub(crate) async fn wait(args: WaitArgs) -> anyhow::Result<()> {
         .flat_map(|region| layout.nodes(region.name()))
         .collect();
     let counts = |node: Option<&NodeId>| !args.own || node.is_some_and(|node| own.contains(node));
-    let mut whole_since = None;
+    let mut healthy_since = None;
     loop {
         let lacks = lacks(&regions, &counts).await;
         if lacks.is_empty() {
-            if whole_since.get_or_insert_with(Instant::now).elapsed() >= WHOLE_FOR {
+            if healthy_since.get_or_insert_with(Instant::now).elapsed() >= HEALTHY_FOR {
                 say(if args.own {
                     "This host's nodes are up, and their copies are in sync."
                 } else {
@@ -45,7 +45,7 @@ pub(crate) async fn wait(args: WaitArgs) -> anyhow::Result<()> {
                 args.timeout
             );
         } else {
-            whole_since = None;
+            healthy_since = None;
         }
         tokio::time::sleep(POLL_EVERY).await;
     }

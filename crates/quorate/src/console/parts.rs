@@ -84,8 +84,8 @@ async fn status(region: GatewayRegion, receivers: Receivers, board: Board) {
     let mut changes = region.remote.catalog().view().subscribe();
     loop {
         changes.mark_unchanged();
-        let asked = region_status(region.name(), &region.remote, None);
-        let told = match tokio::time::timeout(SILENCE_MAX, asked).await {
+        let call = region_status(region.name(), &region.remote, None);
+        let reported = match tokio::time::timeout(SILENCE_MAX, call).await {
             Ok(Ok(mut status)) => {
                 status.mark_undelivered(&receivers);
                 // Clear `silent_ms`: it changes on every poll, which would resend the whole status to browsers.
@@ -98,7 +98,7 @@ async fn status(region: GatewayRegion, receivers: Receivers, board: Board) {
             Ok(Err(error)) => json!({"trouble": format!("{error:#}")}),
             Err(_) => json!({"trouble": "the catalog has no leader"}),
         };
-        board.show(&key, &told);
+        board.show(&key, &reported);
         tokio::time::sleep(REST).await;
         tokio::select! {
             Ok(()) = changes.changed() => {}

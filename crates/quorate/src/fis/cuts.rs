@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::RegionName;
 use quorate_control::{Catalog, CatalogError, Link, Links, Record, Txn, retry};
-use quorate_fis::Trouble;
+use quorate_fis::FaultError;
 
-use crate::fis::world::Reach;
+use crate::fis::world::RegionClients;
 
 /// The FIS faults (holds) that keep an inter-region link cut. The record changes in one transaction with the link. Id in the
 /// catalog: the link's.
@@ -26,11 +26,11 @@ impl Record for Cut {
 
 /// Cuts a region's links to other regions for an FIS fault, and describes what is affected.
 pub(super) async fn isolate(
-    own: &Reach,
+    own: &RegionClients,
     others: &[RegionName],
-    served: &[Reach],
+    served: &[RegionClients],
     hold: &str,
-) -> Result<String, Trouble> {
+) -> Result<String, FaultError> {
     for (from, to) in ways(own, others, served) {
         change(from, to, hold, true).await?;
     }
@@ -50,11 +50,11 @@ pub(super) async fn isolate(
 
 /// Ends one FIS fault's cut of every link, even if one region does not respond.
 pub(super) async fn rejoin(
-    own: &Reach,
+    own: &RegionClients,
     others: &[RegionName],
-    served: &[Reach],
+    served: &[RegionClients],
     hold: &str,
-) -> Result<(), Trouble> {
+) -> Result<(), FaultError> {
     let mut result = Ok(());
     for (from, to) in ways(own, others, served) {
         result = result.and(change(from, to, hold, false).await);
@@ -64,17 +64,17 @@ pub(super) async fn rejoin(
 
 /// The directed links from `own` to the other regions, and back from those that this gateway serves.
 fn ways<'a>(
-    own: &'a Reach,
+    own: &'a RegionClients,
     others: &'a [RegionName],
-    served: &'a [Reach],
-) -> Vec<(&'a Reach, &'a RegionName)> {
+    served: &'a [RegionClients],
+) -> Vec<(&'a RegionClients, &'a RegionName)> {
     let back = served.iter().filter(|reach| others.contains(&reach.name));
     let forth = others.iter().map(|other| (own, other));
     forth.chain(back.map(|from| (from, &own.name))).collect()
 }
 
 async fn change(
-    from: &Reach,
+    from: &RegionClients,
     to: &RegionName,
     hold: &str,
     holds: bool,

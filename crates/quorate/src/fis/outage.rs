@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{NodeId, ZoneName};
 use quorate_control::{Record, Session, Txn};
 use quorate_elasticache::model::Cache;
-use quorate_fis::{Hold, Trouble};
+use quorate_fis::{FaultError, Hold};
 
-use crate::fis::world::Reach;
+use crate::fis::world::RegionClients;
 
 /// The timeout and polling interval for the nodes' confirmation.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(15);
@@ -37,14 +37,14 @@ pub(super) fn report_key(id: &str) -> String {
 
 /// Begins a simulated power outage of a cache in one zone. Returns once each live node of the zone has frozen the cache's engines.
 pub(super) async fn begin(
-    reach: &Reach,
+    reach: &RegionClients,
     hold: &Hold,
     group: &str,
     zone: &ZoneName,
-) -> Result<(), Trouble> {
+) -> Result<(), FaultError> {
     let catalog = reach.remote.catalog();
     let cache = catalog.read::<Cache>(group).await?;
-    let cache = cache.ok_or_else(|| Trouble(String::from("It does not exist any more.")))?;
+    let cache = cache.ok_or_else(|| FaultError(String::from("It does not exist any more.")))?;
     let outage = Outage {
         group: group.to_owned(),
         resource_id: cache.record.resource_id,
@@ -55,20 +55,20 @@ pub(super) async fn begin(
     let key = report_key(&hold.id);
     let is_late = |s: &Session| s.node.zone() == *zone && !s.observed.contains_key(&key);
     late_node(reach, is_late).await?.map_or(Ok(()), |node| {
-        Err(Trouble(format!(
+        Err(FaultError(format!(
             "The node {node} did not cut the power. It may run an older release."
         )))
     })
 }
 
 /// Ends a simulated power outage. Returns once no live node keeps the engines frozen.
-pub(super) async fn end(reach: &Reach, id: &str) -> Result<(), Trouble> {
+pub(super) async fn end(reach: &RegionClients, id: &str) -> Result<(), FaultError> {
     let txn = Txn::new().discard::<Outage>(id);
     reach.remote.catalog().commit(txn).await?;
     let key = report_key(id);
     let late = late_node(reach, |session| session.observed.contains_key(&key)).await?;
     late.map_or(Ok(()), |node| {
-        Err(Trouble(format!(
+        Err(FaultError(format!(
             "The node {node} did not restore the power."
         )))
     })
@@ -76,9 +76,9 @@ pub(super) async fn end(reach: &Reach, id: &str) -> Result<(), Trouble> {
 
 /// Waits until all live nodes have confirmed a simulated outage's start or end. Returns a node that has not done so by the timeout.
 async fn late_node(
-    reach: &Reach,
+    reach: &RegionClients,
     is_late: impl Fn(&Session) -> bool,
-) -> Result<Option<NodeId>, Trouble> {
+) -> Result<Option<NodeId>, FaultError> {
     let began = Instant::now();
     loop {
         let sessions = reach.remote.sessions().await?.sessions;

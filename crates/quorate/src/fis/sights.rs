@@ -1,12 +1,12 @@
 //! Observes a region for FIS experiments, from the data of `quorate status`.
 
 use quorate_dynamodb::survey::{Surveyor, TableSurvey};
-use quorate_fis::{Kind, Sight, Trouble};
+use quorate_fis::{FaultError, Kind, Observation};
 use quorate_views::metrics::Resource;
 use quorate_views::status::{RegionStatus, ResourceStatus, region_status};
 
 use crate::fis::outage::Outage;
-use crate::fis::world::Reach;
+use crate::fis::world::RegionClients;
 
 /// A member in one of these states has not recovered from a fault.
 const UNSETTLED: [&str; 3] = ["rebooting", "failing-over", "starting"];
@@ -16,10 +16,10 @@ const CAUGHT_UP_MS: u64 = 1_000;
 /// Observes, for an FIS experiment, the state of a DB instance, a cluster or a replication group. An instance of a cluster is
 /// seen as its cluster.
 pub(super) async fn of_engines(
-    own: &Reach,
+    own: &RegionClients,
     kind: Kind,
     id: &str,
-) -> Result<Option<Sight>, Trouble> {
+) -> Result<Option<Observation>, FaultError> {
     let catalog = own.remote.catalog();
     let all = Resource::all(&status(own).await?, catalog.view())?;
     let found = all.into_iter().find(|resource| match kind {
@@ -46,7 +46,7 @@ pub(super) async fn of_engines(
     };
     let mut states = resource.members.iter().map(|m| &m.status);
     let is_unsettled = |status: &String| UNSETTLED.contains(&status.as_str());
-    Ok(Some(Sight {
+    Ok(Some(Observation {
         writer: Vec::from_iter(resource.writers().map(place)).join(" and "),
         takes_writes: resource.takes_writes(),
         is_settled: !is_unsettled(&resource.status) && !states.any(is_unsettled),
@@ -59,10 +59,10 @@ pub(super) async fn of_engines(
 /// Observes the state of a global table for an FIS experiment. Each replication direction from a served region to another one
 /// counts as a copy.
 pub(super) async fn of_table(
-    own: &Reach,
-    served: &[Reach],
+    own: &RegionClients,
+    served: &[RegionClients],
     name: &str,
-) -> Result<Option<Sight>, Trouble> {
+) -> Result<Option<Observation>, FaultError> {
     let Some(first) = table(own, name).await? else {
         return Ok(None);
     };
@@ -80,7 +80,7 @@ pub(super) async fn of_table(
         !backlog.is_copying && (backlog.pending == 0 || flows)
     });
     let mut partitions = tables.iter().flat_map(|table| &table.partitions);
-    Ok(Some(Sight {
+    Ok(Some(Observation {
         writer: String::new(),
         takes_writes: None,
         is_settled: partitions.all(|partition| partition.leader.is_some()),
@@ -90,16 +90,16 @@ pub(super) async fn of_table(
     }))
 }
 
-async fn tables(reach: &Reach) -> Result<Vec<TableSurvey>, Trouble> {
+async fn tables(reach: &RegionClients) -> Result<Vec<TableSurvey>, FaultError> {
     let surveyor = Surveyor::new(reach.remote.catalog(), reach.caller.clone());
     Ok(surveyor.survey().await?)
 }
 
-async fn table(reach: &Reach, name: &str) -> Result<Option<TableSurvey>, Trouble> {
+async fn table(reach: &RegionClients, name: &str) -> Result<Option<TableSurvey>, FaultError> {
     Ok(tables(reach).await?.into_iter().find(|t| t.name == name))
 }
 
-async fn status(own: &Reach) -> Result<RegionStatus, Trouble> {
+async fn status(own: &RegionClients) -> Result<RegionStatus, FaultError> {
     let status = region_status(&own.name, &own.remote, None).await;
-    status.map_err(|error| Trouble(format!("The region cannot be seen: {error}.")))
+    status.map_err(|error| FaultError(format!("The region cannot be seen: {error}.")))
 }

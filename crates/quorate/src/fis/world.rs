@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_base::{Boxed, RegionName};
 use quorate_control::Remote;
-use quorate_fis::{Fault, FisRegion, FisService, Hold, Kind, Sight, Trouble, World};
+use quorate_fis::{Fault, FaultError, FisRegion, FisService, Hold, Kind, Observation, World};
 use quorate_installation::reach::GatewayRegion;
 use quorate_region::transport::Caller;
 use quorate_wire::service::Service;
@@ -13,16 +13,16 @@ use crate::fis::{cuts, outage, sights};
 
 /// The clients for reaching one region.
 #[derive(Clone)]
-pub(super) struct Reach {
+pub(super) struct RegionClients {
     pub(super) name: RegionName,
     pub(super) remote: Arc<Remote>,
     pub(super) caller: Arc<Caller>,
 }
 
 struct RegionWorld {
-    own: Reach,
+    own: RegionClients,
     /// All regions that the gateway serves, including the experiment's region.
-    served: Vec<Reach>,
+    served: Vec<RegionClients>,
 }
 
 /// FIS, above the other services of a gateway.
@@ -30,7 +30,7 @@ pub(crate) fn fis_service(
     regions: &[GatewayRegion],
     apis: &[Arc<dyn Service>],
 ) -> Arc<dyn Service> {
-    let reach = |region: &GatewayRegion| Reach {
+    let reach = |region: &GatewayRegion| RegionClients {
         name: region.name().clone(),
         remote: region.remote.clone(),
         caller: region.caller.clone(),
@@ -51,7 +51,7 @@ pub(crate) fn fis_service(
 }
 
 impl World for RegionWorld {
-    fn inject<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<String, Trouble>> {
+    fn inject<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<String, FaultError>> {
         match &hold.fault {
             Fault::Power { group, zone } => Box::pin(async move {
                 outage::begin(&self.own, hold, group, zone).await?;
@@ -63,7 +63,7 @@ impl World for RegionWorld {
         }
     }
 
-    fn undo<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<(), Trouble>> {
+    fn undo<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<(), FaultError>> {
         match &hold.fault {
             Fault::Power { .. } => Box::pin(outage::end(&self.own, &hold.id)),
             Fault::Isolation(others) => {
@@ -72,7 +72,11 @@ impl World for RegionWorld {
         }
     }
 
-    fn poll<'a>(&'a self, kind: Kind, id: &'a str) -> Boxed<'a, Result<Option<Sight>, Trouble>> {
+    fn poll<'a>(
+        &'a self,
+        kind: Kind,
+        id: &'a str,
+    ) -> Boxed<'a, Result<Option<Observation>, FaultError>> {
         match kind {
             Kind::GlobalTable => Box::pin(sights::of_table(&self.own, &self.served, id)),
             _ => Box::pin(sights::of_engines(&self.own, kind, id)),

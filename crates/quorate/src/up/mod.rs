@@ -5,12 +5,12 @@
 mod children;
 mod container;
 mod control;
-mod life;
+mod lifecycle;
 mod moto;
 mod run;
 mod scripts;
 
 pub(crate) use children::Children;
-pub(crate) use life::{give_key, store_key};
+pub(crate) use lifecycle::{give_key, store_key};
 pub(crate) use run::run_up;
 pub(crate) use scripts::on_path;

@@ -16,11 +16,11 @@ use quorate_installation::region_setup::{
 use quorate_installation::{access_keys, test_folder};
 
 use crate::cli::{Publish, UpArgs};
-use crate::gateway::Door;
+use crate::gateway::ApiListener;
 use crate::shutdown;
 use crate::table::say;
 use crate::up::container::has_own_network;
-use crate::up::life::{End, Site};
+use crate::up::lifecycle::{End, Site};
 use crate::up::moto::Moto;
 
 /// The timeout for the regions' threads to exit at a stop or a test mode reset.
@@ -134,7 +134,7 @@ async fn run_in(
         Some(key) => layout.save_credentials(&key)?,
         None => drop(ensure_credentials(&layout)?),
     }
-    let (door, serving) = Door::open(&config, &stop).await?;
+    let (listener, serving) = ApiListener::open(&config, &stop).await?;
     let moto = args
         .with
         .map(|_| Moto::start(&layout, &config.account_id))
@@ -156,7 +156,7 @@ async fn run_in(
         regions: args.regions,
         nodes,
         node_options: args.gateway.shared.words(),
-        door,
+        listener,
         moto,
         example: args.example,
         scripts: args.init,

@@ -10,7 +10,7 @@ use quorate_volume::{Layout, Volume, VolumeView};
 use quorate_volume_fs::{FileKind, FileSystem, Follower, Sharing};
 use tokio::task::spawn_blocking;
 
-use super::process::tell;
+use super::process::report;
 use super::storage::{Storage, VIEW_WITHIN};
 
 pub(super) const SHARING: Sharing = Sharing {
@@ -78,8 +78,8 @@ impl Storage {
             MountStep::Remount => blocking(|storage, _| storage.remount()).await?,
         };
         let is_handed_over = step == MountStep::HandOver && done.is_ok();
-        self.tell_status();
-        tell(&MountNews::Done(number, done.map_err(|e| format!("{e:#}"))));
+        self.report_status();
+        report(&MountNews::Done(number, done.map_err(|e| format!("{e:#}"))));
         if is_handed_over {
             tracing::info!(took = ?begun.elapsed(), "the reader's files are the volume's");
             blocking(|_, follower| Ok(follower.drain()?)).await??;

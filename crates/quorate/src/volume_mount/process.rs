@@ -19,7 +19,7 @@ use quorate_volume::{OpenError, PagesError};
 use super::storage::Storage;
 
 /// The interval between volume status reports.
-const TELL_EVERY: Duration = Duration::from_millis(500);
+const REPORT_EVERY: Duration = Duration::from_millis(500);
 /// The interval between checks that the node is alive.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 /// How long standard input may take to close after the parent node is killed.
@@ -46,7 +46,7 @@ pub(crate) fn main() -> ExitCode {
         tracing::error!(error = format!("{e:#}"), "the mount has failed");
         let fenced = matches!(e.downcast_ref(), Some(OpenError::Fenced(_)))
             || e.downcast_ref() == Some(&PagesError::Fenced);
-        tell(&MountNews::Ended {
+        report(&MountNews::Ended {
             why: format!("{e:#}"),
             fenced,
         });
@@ -67,7 +67,7 @@ fn end_with_node() {
     std::process::exit(1);
 }
 
-pub(super) fn tell(news: &MountNews) {
+pub(super) fn report(news: &MountNews) {
     let line = serde_json::to_string(news).expect("news are plain data");
     // The write fails only if the node is gone, and then standard input closes too.
     let _ = writeln!(std::io::stdout().lock(), "{line}");
@@ -88,10 +88,10 @@ async fn run() -> anyhow::Result<()> {
     let storage = Arc::new(Storage::new(spec, caller));
     let telling = async {
         let at = storage.open().await?;
-        tell(&MountNews::Mounted { at });
+        report(&MountNews::Mounted { at });
         loop {
-            storage.tell_status();
-            tokio::time::sleep(TELL_EVERY).await;
+            storage.report_status();
+            tokio::time::sleep(REPORT_EVERY).await;
         }
     };
     let ended = tokio::select! {

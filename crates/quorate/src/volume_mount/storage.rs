@@ -14,7 +14,7 @@ use quorate_volume_fs::fuse::{MountOptions, MountUser, Mounted, mount};
 use quorate_volume_fs::{FileSystem, Follower, FsError, Ino, Overlay, SetAttributes, Stamp};
 
 use super::following::SHARING;
-use super::process::tell;
+use super::process::report;
 
 /// The progress message while a reader opens the volume without a writer.
 const SURVEYED: &str = "waiting for three segments of each protection group to report their state";
@@ -77,7 +77,7 @@ impl Storage {
                 let caller = self.caller.clone();
                 let own = self.spec.node.clone();
                 let view = if alone {
-                    tell(&MountNews::Opening(SURVEYED.to_owned()));
+                    report(&MountNews::Opening(SURVEYED.to_owned()));
                     VolumeView::open_surviving(caller, layout, own, view, VIEW_WITHIN).await?
                 } else if follows {
                     self.open_recent_view(view).await?
@@ -125,11 +125,11 @@ impl Storage {
             epoch,
             cache_bytes: self.spec.cache_bytes,
         };
-        let mut told = String::new();
+        let mut text = String::new();
         let opening = Volume::open(self.caller.clone(), layout, &options, |progress| {
-            if told != progress {
-                tell(&MountNews::Opening(progress.clone()));
-                told = progress;
+            if text != progress {
+                report(&MountNews::Opening(progress.clone()));
+                text = progress;
             }
         });
         let volume = Arc::new(opening.await?);
@@ -196,13 +196,13 @@ impl Storage {
         }
     }
 
-    pub(super) fn tell_status(&self) {
+    pub(super) fn report_status(&self) {
         let overlay = self.state().overlay.upgrade();
-        tell(&MountNews::Overlay(
+        report(&MountNews::Overlay(
             overlay.map_or(0, |overlay| overlay.bytes_used()),
         ));
         if let Some(volume) = self.volume.get() {
-            tell(&MountNews::Status(volume.status()));
+            report(&MountNews::Status(volume.status()));
         }
     }
 

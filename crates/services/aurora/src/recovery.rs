@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use quorate_backup::{LogRun, cut_missing, decide_restore, end_chain, restorable};
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, CatalogError, Comeback, Draft, Fate, Objects, Record, Recoverable, Stored, View,
-    is_object_of, key_of,
+    Archived, CatalogError, Draft, Objects, Record, Recoverable, RecoveryPlan, RestoreProgress,
+    Stored, View, is_object_of, key_of,
 };
 use quorate_rds::clusters::backup::bases_of;
 use quorate_rds::clusters::model::{
@@ -142,7 +142,11 @@ impl Recoverable for Clusters {
         Ok(None)
     }
 
-    fn restore(&self, catalog: &mut Draft, now: UnixMillis) -> Result<Vec<Fate>, CatalogError> {
+    fn restore(
+        &self,
+        catalog: &mut Draft,
+        now: UnixMillis,
+    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
         catalog.discard_if(|snapshot: &ClusterSnapshot| snapshot.image.is_none())?;
         let mut fates = Vec::new();
         for stored in catalog.list::<Cluster>()? {
@@ -160,7 +164,7 @@ impl Recoverable for Clusters {
         catalog: &mut Draft,
         zone: &ZoneName,
         _: UnixMillis,
-    ) -> Result<Vec<Fate>, CatalogError> {
+    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
         catalog.change_all(|volume: &mut Volume| {
             volume
                 .groups
@@ -175,14 +179,14 @@ impl Recoverable for Clusters {
                 "START IT, with an instance, to get the others back"
             };
             let source = format!("two of six copies, which may lack the last commits. {then}");
-            Fate::new(&id, source)
+            RecoveryPlan::new(&id, source)
         };
         Ok(catalog.list()?.into_iter().map(fate).collect())
     }
 
-    fn comeback(&self, catalog: &Draft, id: &str) -> Result<Comeback, CatalogError> {
+    fn progress(&self, catalog: &Draft, id: &str) -> Result<RestoreProgress, CatalogError> {
         let Some(cluster) = catalog.read::<Cluster>(id)? else {
-            return Ok(Comeback::Failed(None));
+            return Ok(RestoreProgress::Failed(None));
         };
         let any_member = |status| {
             cluster
@@ -193,18 +197,18 @@ impl Recoverable for Clusters {
         let settings = &cluster.settings;
         Ok(
             if cluster.status == ClusterStatus::IncompatibleRestore || any_member(Status::Failed) {
-                Comeback::Failed(cluster.status_detail)
+                RestoreProgress::Failed(cluster.status_detail)
             } else if cluster.restore.is_some() {
-                Comeback::UnderWay
+                RestoreProgress::UnderWay
             } else if cluster.members.values().any(|member| member.node.is_none()) {
-                Comeback::Unplaced(format!(
+                RestoreProgress::Unplaced(format!(
                     "{} {} on /dev/fuse",
                     settings.engine, settings.engine_version
                 ))
             } else if cluster.status == ClusterStatus::Creating || any_member(Status::Creating) {
-                Comeback::UnderWay
+                RestoreProgress::UnderWay
             } else {
-                Comeback::Back
+                RestoreProgress::Back
             },
         )
     }
@@ -345,7 +349,7 @@ fn begin_from_backup(
     old: &Stored<Cluster>,
     record: &mut Cluster,
     now: UnixMillis,
-) -> Result<Fate, CatalogError> {
+) -> Result<RecoveryPlan, CatalogError> {
     let id = &old.record.resource_id;
     let mut snapshots = catalog.list::<ClusterSnapshot>()?;
     snapshots.retain(|snapshot| snapshot.record.cluster_resource_id == *id);
@@ -383,12 +387,12 @@ fn begin_from_backup(
             id,
             image: Some(image),
         }) => (id, image, &[][..]),
-        _ => return Ok(Fate::new(&old.id, Fate::EMPTY)),
+        _ => return Ok(RecoveryPlan::new(&old.id, RecoveryPlan::EMPTY)),
     };
-    let mut fate = Fate {
+    let mut fate = RecoveryPlan {
         as_of,
         objects: objects_of(image),
-        ..Fate::new(&old.id, format!("snapshot {base}"))
+        ..RecoveryPlan::new(&old.id, format!("snapshot {base}"))
     };
     if !runs.is_empty() {
         fate.source += " and its log";

@@ -133,13 +133,14 @@ impl Event {
         } else {
             self.class = Class::Unauthenticated;
         }
-        // Truncate an unverified access key id above 20 characters: a client may have swapped its key's id and secret.
-        let shown = if permissions.is_some() || access_key.len() <= 20 {
+        // Record only the start of an unverified access key id that is longer than 20 characters. The client may have swapped its
+        // key's id and secret.
+        let visible = if permissions.is_some() || access_key.len() <= 20 {
             128
         } else {
             4
         };
-        self.body["userIdentity"]["accessKeyId"] = json!(format!("{access_key:.shown$}"));
+        self.body["userIdentity"]["accessKeyId"] = json!(format!("{access_key:.visible$}"));
         self
     }
 
@@ -162,7 +163,7 @@ impl Event {
     #[must_use]
     pub fn with_parameters(mut self, call: &Call, operation: &Operation) -> Event {
         if self.body["managementEvent"] == true {
-            self.body["requestParameters"] = parameters::shown(call, operation.shown);
+            self.body["requestParameters"] = parameters::audited(call, operation.audited);
         }
         self
     }

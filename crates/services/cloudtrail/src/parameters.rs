@@ -8,29 +8,28 @@ use quorate_wire::service::Call;
 
 const HIDDEN: &str = "HIDDEN_DUE_TO_SECURITY_REASONS";
 const BODY_BYTES_MAX: usize = 256 << 10;
-const SHOWN_BYTES_MAX: usize = 4_096;
+const RECORDED_BYTES_MAX: usize = 4_096;
 
-pub(crate) fn shown(call: &Call, members: &[&str]) -> Value {
+pub(crate) fn audited(call: &Call, members: &[&str]) -> Value {
     let all = (call.body.len() <= BODY_BYTES_MAX)
         .then(|| read(call))
         .flatten();
     let show = |(name, value): (String, Value)| {
-        let is_shown = name
+        let is_visible = name
             .split('.')
             .next()
             .is_some_and(|member| members.contains(&member));
         (
             small_first(&name),
-            if is_shown {
+            if is_visible {
                 respelled(&name, value)
             } else {
                 HIDDEN.into()
             },
         )
     };
-    let shown = all.map(|all| Value::from_iter(all.into_iter().map(show)));
-    shown
-        .filter(|shown| shown.to_string().len() <= SHOWN_BYTES_MAX)
+    let view = all.map(|all| Value::from_iter(all.into_iter().map(show)));
+    view.filter(|view| view.to_string().len() <= RECORDED_BYTES_MAX)
         .unwrap_or_else(|| json!({ "omitted": true }))
 }
 

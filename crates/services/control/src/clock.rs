@@ -69,7 +69,7 @@ fn decide_time(own: Reading, heard: &[Reading], voters: usize) -> UnixMillis {
 }
 
 /// Registers the RPC handler that returns this node's clock readings.
-pub fn tell_clocks(router: &mut Router) {
+pub fn serve_clocks(router: &mut Router) {
     router.on(CLOCKS, |_, (): ()| std::future::ready(Ok(Reading::own())));
 }
 
@@ -117,13 +117,14 @@ async fn ask_others(own: &NodeId, voters: &[Voter], caller: &Arc<Caller>) -> Vec
     for Voter { node, address } in voters.iter().filter(|voter| voter.node != *own).cloned() {
         let caller = caller.clone();
         calls.spawn(async move {
-            let asked = Instant::now();
+            let sent_at = Instant::now();
             let reading: Reading = caller
                 .call(&node, address, CLOCKS, &(), ANSWER_TIMEOUT)
                 .await
                 .ok()?;
             // Discard a late clock reading: this process may have been paused while the answer waited.
-            (asked.elapsed() <= ANSWER_TIMEOUT).then_some((reading, asked + asked.elapsed() / 2))
+            (sent_at.elapsed() <= ANSWER_TIMEOUT)
+                .then_some((reading, sent_at + sent_at.elapsed() / 2))
         });
     }
     let answers = calls.join_all().await.into_iter().flatten();

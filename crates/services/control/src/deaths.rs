@@ -124,7 +124,7 @@ async fn watch(
     address: SocketAddr,
 ) {
     loop {
-        let asked = Instant::now();
+        let sent_at = Instant::now();
         // Ask a dead node for an immediate reply, so that its return, and any further exit, is detected at once.
         let open_ms = match replica.deaths().of(&node) {
             Some(_) => 0,
@@ -136,7 +136,7 @@ async fn watch(
             continue;
         }
         if refuses(address).await && replica.deaths().note(&node) {
-            tracing::info!(%node, after_ms = asked.elapsed().as_millis(), "the node's process has ended");
+            tracing::info!(%node, after_ms = sent_at.elapsed().as_millis(), "the node's process has ended");
             replica.node_ended(&node);
             on_end(&node);
         }

@@ -179,11 +179,11 @@ pub async fn drive_all<K, D>(
 }
 
 /// Registers a node's capabilities in the catalog, retrying until it succeeds. False if `stop` came first.
-pub async fn register<F>(stop: &CancellationToken, mut tell: impl FnMut() -> F) -> bool
+pub async fn register<F>(stop: &CancellationToken, mut report: impl FnMut() -> F) -> bool
 where
     F: Future<Output = Result<(), CatalogError>>,
 {
-    while let Err(e) = tell().await {
+    while let Err(e) = report().await {
         tracing::debug!(error = %e, "the host is not registered yet");
         tokio::select! {
             () = tokio::time::sleep(REGISTER_AGAIN) => {}
@@ -206,7 +206,7 @@ mod tests {
     #[derive(Clone, Default)]
     struct Script {
         answers: Arc<Mutex<Vec<Result<Progress, String>>>>,
-        told: Arc<Mutex<Vec<(u128, String)>>>,
+        reports: Arc<Mutex<Vec<(u128, String)>>>,
     }
 
     struct Member {
@@ -217,7 +217,11 @@ mod tests {
     impl Member {
         fn note(&self, what: &str) {
             let at = self.began.elapsed().as_millis();
-            self.script.told.lock().unwrap().push((at, what.to_owned()));
+            self.script
+                .reports
+                .lock()
+                .unwrap()
+                .push((at, what.to_owned()));
         }
     }
 
@@ -272,8 +276,8 @@ mod tests {
         let (script, member) = member(&answers);
         let view = Catalog::in_memory().view().clone();
         drive(member, view, Polling::default(), CancellationToken::new()).await;
-        let told = script.told.lock().unwrap();
-        let polls = told.iter().filter(|(_, what)| what == "look");
+        let reported = script.reports.lock().unwrap();
+        let polls = reported.iter().filter(|(_, what)| what == "look");
         let at: Vec<u128> = polls.map(|(at, _)| *at).collect();
         assert_eq!(at.len(), 5);
         let pauses: Vec<u128> = at.windows(2).map(|pair| pair[1] - pair[0]).collect();
@@ -305,8 +309,8 @@ mod tests {
                 ending.cancel();
             }
         );
-        let told = script.told.lock().unwrap();
-        assert!(told.len() > 10, "{told:?}");
-        assert_eq!(told.last().unwrap().1, "end");
+        let reported = script.reports.lock().unwrap();
+        assert!(reported.len() > 10, "{reported:?}");
+        assert_eq!(reported.last().unwrap().1, "end");
     }
 }

@@ -81,13 +81,13 @@ mod tests {
     #[test]
     fn a_port_is_written_as_it_always_was() {
         let shared = IpAddr::from([127, 0, 0, 1]);
-        for (text, shown, reached) in [
+        for (text, view, reached) in [
             ("5432", "5432", "127.0.0.1:5432"),
             ("\"127.77.0.1:5432\"", "127.77.0.1:5432", "127.77.0.1:5432"),
         ] {
             let read: EndpointAddress = serde_json::from_str(text).unwrap();
             assert_eq!(serde_json::to_string(&read).unwrap(), text);
-            assert_eq!(read.to_string(), shown);
+            assert_eq!(read.to_string(), view);
             assert_eq!(read.on(shared).to_string(), reached);
         }
     }

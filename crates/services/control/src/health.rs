@@ -30,7 +30,7 @@ use quorate_region::transport::{CallError, Caller, Requester, Router};
 use self::flapping::FlapWatch;
 use self::packet_loss::{RETRANSMITTED_AFTER, loses_packets};
 use self::verdict::{
-    Debounce, Fault, PeerProbe, Standing, decide_fault, is_cut_off, link_fault, standing_of,
+    Debounce, Fault, LeaseStatus, PeerProbe, decide_fault, is_cut_off, link_fault, standing_of,
 };
 use crate::config::LeaseConfig;
 use crate::lease::Lease;
@@ -48,7 +48,7 @@ pub struct HealthCheck {
     address: SocketAddr,
     is_exhausted: AtomicBool,
     loses_packets: AtomicBool,
-    standing: Mutex<Standing>,
+    standing: Mutex<LeaseStatus>,
     round: Duration,
     /// When the health check's test write to `file` began, while it has not completed.
     writing_since: Mutex<Option<Instant>>,
@@ -71,14 +71,14 @@ impl HealthCheck {
             standing: Mutex::default(),
             writing_since: Mutex::default(),
         });
-        let asked = check.clone();
+        let requested = check.clone();
         router.on(ECHO, move |_: Requester, payload: Bytes| {
-            std::future::ready(Ok((asked.local_fault().is_some(), payload)))
+            std::future::ready(Ok((requested.local_fault().is_some(), payload)))
         });
-        let asked = check.clone();
+        let requested = check.clone();
         router.on(DIAL_BACK, move |_: Requester, address: SocketAddr| {
-            let connecting = tokio::time::timeout(asked.round / 2, TcpStream::connect(address));
-            let standing = *asked.standing();
+            let connecting = tokio::time::timeout(requested.round / 2, TcpStream::connect(address));
+            let standing = *requested.standing();
             async move { Ok((matches!(connecting.await, Ok(Ok(_))), standing)) }
         });
         check
@@ -132,7 +132,7 @@ impl HealthCheck {
         let mut verdict = Debounce::default();
         let mut flaps = FlapWatch::default();
         let mut lasting = None;
-        let mut told = None;
+        let mut reported = None;
         let mut last = vec![PeerProbe::default(); peers.len()];
         let first = tokio::time::Instant::now() + until_tick(UnixMillis::now(), self.round);
         let mut rounds = tokio::time::interval_at(first, self.round);
@@ -160,9 +160,9 @@ impl HealthCheck {
             if verdict.flips(fault.is_some()) {
                 lasting = fault;
             }
-            if told != lasting.or(flapping) {
-                told = lasting.or(flapping);
-                on_change(told);
+            if reported != lasting.or(flapping) {
+                reported = lasting.or(flapping);
+                on_change(reported);
             }
             last = probes;
         }
@@ -190,12 +190,12 @@ impl HealthCheck {
         );
         let (has_connected, standing) = match dialed {
             // A refused RPC comes from a live node of an earlier release, which may need this node for its quorum.
-            Err(CallError::Refused { .. }) => (None, Some(Standing::Lapsed)),
+            Err(CallError::Refused { .. }) => (None, Some(LeaseStatus::Lapsed)),
             dialed => dialed.ok().unzip(),
         };
         PeerProbe {
             has_local_fault,
-            was_sound: has_local_fault.map_or(last.was_sound, |has_fault| !has_fault),
+            was_healthy: has_local_fault.map_or(last.was_healthy, |has_fault| !has_fault),
             is_slow: began.elapsed() >= RETRANSMITTED_AFTER,
             large_call_passed: echoed.is_some(),
             cannot_connect: has_connected == Some(false),
@@ -241,7 +241,7 @@ impl HealthCheck {
         }
     }
 
-    fn standing(&self) -> MutexGuard<'_, Standing> {
+    fn standing(&self) -> MutexGuard<'_, LeaseStatus> {
         self.standing.lock().expect("no holder panics")
     }
 

@@ -17,7 +17,7 @@ use crate::error::CatalogError;
 use crate::messages::FromLeader;
 
 /// A call's timeout is divided among at least this many attempts, so that one hung voter cannot use it all up.
-const VOTERS_ASKED_MIN: u32 = 4;
+const ATTEMPTS_MIN: u32 = 4;
 
 /// An RPC client for the catalog's leader. Caches which voter leads.
 pub(crate) struct LeaderCalls {
@@ -62,7 +62,7 @@ impl LeaderCalls {
         within: Duration,
     ) -> Result<A, CatalogError> {
         let deadline = Instant::now() + within;
-        let patience = (within / VOTERS_ASKED_MIN).min(VOTER_TIMEOUT);
+        let patience = (within / ATTEMPTS_MIN).min(VOTER_TIMEOUT);
         let mut last_reason = String::from("no voter was reached");
         loop {
             for _ in 0..self.voters.len() {
@@ -124,10 +124,10 @@ impl LeaderCalls {
         }
     }
 
-    /// Chooses the next voter to try: the one named as leader, or else the one after `asked`.
-    fn believe(&self, named: Option<&Voter>, asked: usize) {
+    /// Chooses the next voter to try: the one named as leader, or else the one after `tried`.
+    fn believe(&self, named: Option<&Voter>, tried: usize) {
         let named = named.and_then(|v| self.voters.iter().position(|known| known.node == v.node));
         let mut believed = self.believed.lock().expect("no holder panics");
-        *believed = named.unwrap_or(asked + 1) % self.voters.len();
+        *believed = named.unwrap_or(tried + 1) % self.voters.len();
     }
 }

@@ -50,7 +50,7 @@ pub use absence::Absence;
 pub use attempts::{Contested, retry};
 pub use catalog::{Backend, Boxed, Catalog};
 pub use change_log::ChangedKeys;
-pub use clock::{keep_time, tell_clocks};
+pub use clock::{keep_time, serve_clocks};
 pub use config::LeaseConfig;
 pub use controller::{Controller, Plan, run_controller};
 pub use deaths::{OnEnd, answers, refuses, stay, watch_deaths};
@@ -74,7 +74,9 @@ pub use node_record::NodeRecord;
 pub use polling::{Polling, next_tick};
 pub use port_table::{PortClaim, PortTable};
 pub use record::{Record, Stored, key_of};
-pub use recovery::{Archived, AwaitedNodes, Comeback, Fate, Objects, Recoverable, is_object_of};
+pub use recovery::{
+    Archived, AwaitedNodes, Objects, Recoverable, RecoveryPlan, RestoreProgress, is_object_of,
+};
 pub use remote::Remote;
 pub use replica::Replica;
 pub use roster::Roster;

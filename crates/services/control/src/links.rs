@@ -220,10 +220,10 @@ impl Links {
         caller: &Arc<Caller>,
         revision: Revision,
     ) -> Result<(), CatalogError> {
-        let mut asked = JoinSet::new();
+        let mut calls = JoinSet::new();
         for Stored { id, record, .. } in view.list::<NodeRecord>()? {
             let caller = caller.clone();
-            asked.spawn(async move {
+            calls.spawn(async move {
                 if let Ok(node) = id.parse()
                     && let Err(error) = caller
                         .call::<_, ()>(&node, record.address, SEEN, &revision, ANSWER_TIMEOUT)
@@ -233,7 +233,7 @@ impl Links {
                 }
             });
         }
-        asked.join_all().await;
+        calls.join_all().await;
         Ok(())
     }
 }

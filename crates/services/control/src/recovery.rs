@@ -72,7 +72,11 @@ pub trait Recoverable: Sync {
     ) -> Result<Option<String>, CatalogError>;
 
     /// Sets every resource up to be restored from its latest backup. Follows `fork`.
-    fn restore(&self, catalog: &mut Draft, now: UnixMillis) -> Result<Vec<Fate>, CatalogError>;
+    fn restore(
+        &self,
+        catalog: &mut Draft,
+        now: UnixMillis,
+    ) -> Result<Vec<RecoveryPlan>, CatalogError>;
 
     /// Recovers every resource from its copies in the one surviving zone. All other nodes come back empty. Follows `fork`.
     fn survive(
@@ -80,10 +84,10 @@ pub trait Recoverable: Sync {
         catalog: &mut Draft,
         zone: &ZoneName,
         now: UnixMillis,
-    ) -> Result<Vec<Fate>, CatalogError>;
+    ) -> Result<Vec<RecoveryPlan>, CatalogError>;
 
     /// A restored resource's progress.
-    fn comeback(&self, catalog: &Draft, id: &str) -> Result<Comeback, CatalogError>;
+    fn progress(&self, catalog: &Draft, id: &str) -> Result<RestoreProgress, CatalogError>;
 }
 
 /// The objects of the archive that one restore reads.
@@ -139,7 +143,7 @@ impl Archived {
 
 /// The recovery plan for one resource after a disaster.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Fate {
+pub struct RecoveryPlan {
     /// The catalog id of the resource's record.
     pub id: String,
     /// The point in time of the resource's backup, if it is restored from one.
@@ -151,13 +155,13 @@ pub struct Fate {
     pub objects: Objects,
 }
 
-impl Fate {
+impl RecoveryPlan {
     /// The description of the data source for a recovered resource that had no backup.
     pub const EMPTY: &'static str = "EMPTY: it has no backup";
 
     /// The recovery plan for a resource that needs no backup, or has none.
-    pub fn new(id: &str, source: impl Into<String>) -> Fate {
-        Fate {
+    pub fn new(id: &str, source: impl Into<String>) -> RecoveryPlan {
+        RecoveryPlan {
             id: id.to_owned(),
             as_of: None,
             source: source.into(),
@@ -168,7 +172,7 @@ impl Fate {
 
 /// A restored resource's progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Comeback {
+pub enum RestoreProgress {
     /// The resource has no node yet, and needs one with this engine.
     Unplaced(String),
     /// The resource is being restored.

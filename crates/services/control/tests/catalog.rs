@@ -394,10 +394,10 @@ async fn a_node_that_falls_silent_loses_its_session() {
         margin_ms: 100,
     });
     lease.observe("engine", Some(b"runs".to_vec()));
-    let keeper = lease.clone();
+    let renewed = lease.clone();
     let voters = world.voters();
     let view = remote.catalog().view().clone();
-    let renewing = tokio::spawn(async move { keeper.keep(node, voters, caller, view).await });
+    let renewing = tokio::spawn(async move { renewed.keep(node, voters, caller, view).await });
     lease.watch().wait_for(Option::is_some).await.unwrap();
     assert!(lease.is_held());
     let session = loop {

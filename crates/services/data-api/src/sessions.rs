@@ -91,12 +91,12 @@ impl Sessions {
     fn sweep(&self) {
         let mut state = self.state();
         state.idle.retain(|held| held.used.elapsed() < IDLE_KEPT);
-        let lives = |held: &Held| {
+        let is_alive = |held: &Held| {
             held.used.elapsed().as_secs() < IDLE_S && held.opened.elapsed() < TRANSACTION_MAX
         };
         state
             .transactions
-            .retain(|_, it| it.held.as_ref().is_none_or(lives));
+            .retain(|_, it| it.held.as_ref().is_none_or(is_alive));
     }
 
     fn take_idle(&self, login: &Login) -> Option<Held> {

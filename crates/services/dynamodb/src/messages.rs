@@ -6,7 +6,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_dynamo_global::{Ask, Backlog, Reply, Standing, Word};
+use quorate_dynamo_global::{Ask, Backlog, ProgressRequest, ReplicationProgress, Reply};
 use quorate_dynamo_lang::{Item, Projection};
 use quorate_dynamo_store::{
     Change, ChangePage, Extent, IndexRows, MemberId, OutboxEntry, Page, PartitionSpec, QueryPlan,
@@ -107,7 +107,7 @@ pub(crate) enum Op {
     /// A global table replication request from another region, for the partition's leader.
     Peer(MemberId, Box<Ask>),
     /// At the leader that owns this hash position: report the cross-region replication progress.
-    Standing(u64, Word),
+    Standing(u64, ProgressRequest),
     /// Asks the leader for a new GSI's rows, derived from a page of items that starts at this storage key. Only for nodes that
     /// support bulk loads.
     IndexRows(IndexNumber, Vec<u8>),
@@ -222,7 +222,7 @@ pub(crate) enum Answer {
     Loaded(Vec<Loaded>),
     Replied(Box<Reply>),
     /// The partition's cross-region replication status, and its last hash position.
-    Standing(Standing, u64),
+    Standing(ReplicationProgress, u64),
     IndexRows(IndexRows),
 }
 

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, CatalogError, Comeback, Draft, Fate, Objects, Record, Recoverable, Stored, key_of,
+    Archived, CatalogError, Draft, Objects, Record, Recoverable, RecoveryPlan, RestoreProgress,
+    Stored, key_of,
 };
 
 use crate::ledger;
@@ -90,7 +91,11 @@ impl Recoverable for Tables {
         Ok(Some(key_of::<Backup>(&backup.id)))
     }
 
-    fn restore(&self, catalog: &mut Draft, now: UnixMillis) -> Result<Vec<Fate>, CatalogError> {
+    fn restore(
+        &self,
+        catalog: &mut Draft,
+        now: UnixMillis,
+    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
         let mut fates = Vec::new();
         let backups = catalog.list::<Backup>()?;
         catalog.discard_if(|backup: &Backup| backup.state == BackupState::Open)?;
@@ -109,7 +114,7 @@ impl Recoverable for Tables {
         catalog: &mut Draft,
         zone: &ZoneName,
         _: UnixMillis,
-    ) -> Result<Vec<Fate>, CatalogError> {
+    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
         for Stored { id, record, .. } in catalog.list::<NodeHome>()? {
             if id.parse().is_ok_and(|node: NodeId| node.zone() != *zone) {
                 catalog.put(
@@ -140,19 +145,19 @@ impl Recoverable for Tables {
             } else {
                 "a partition was splitting or moving, and MAY NOT SERVE. Restore a backup if so"
             };
-            is_users(&table.id, &table.record).then(|| Fate::new(&table.id, source))
+            is_users(&table.id, &table.record).then(|| RecoveryPlan::new(&table.id, source))
         };
         Ok(catalog.list()?.into_iter().filter_map(fate).collect())
     }
 
-    fn comeback(&self, catalog: &Draft, id: &str) -> Result<Comeback, CatalogError> {
+    fn progress(&self, catalog: &Draft, id: &str) -> Result<RestoreProgress, CatalogError> {
         Ok(
             match catalog.read::<TableRecord>(id)?.map(|table| table.status) {
-                Some(TableStatus::Creating) => Comeback::UnderWay,
-                Some(TableStatus::Active | TableStatus::Updating) => Comeback::Back,
-                Some(TableStatus::Deleting) | None => {
-                    Comeback::Failed(catalog.read::<FailedRestore>(id)?.map(|failed| failed.why))
-                }
+                Some(TableStatus::Creating) => RestoreProgress::UnderWay,
+                Some(TableStatus::Active | TableStatus::Updating) => RestoreProgress::Back,
+                Some(TableStatus::Deleting) | None => RestoreProgress::Failed(
+                    catalog.read::<FailedRestore>(id)?.map(|failed| failed.why),
+                ),
             },
         )
     }
@@ -255,7 +260,7 @@ fn renew(
     mut table: TableRecord,
     backups: &[Stored<Backup>],
     now: UnixMillis,
-) -> Fate {
+) -> RecoveryPlan {
     let backups = || backups.iter().map(|stored| &stored.record);
     let own = || backups().filter(|backup| backup.table.table_id == table.table_id);
     let resumed = Resumed {
@@ -275,7 +280,7 @@ fn renew(
         (index.status, index.backfilling) = (IndexStatus::Creating, false);
     }
     table.prune_attributes();
-    let mut fate = Fate::new(name, Fate::EMPTY);
+    let mut fate = RecoveryPlan::new(name, RecoveryPlan::EMPTY);
     if let Some((backup, point_in_time)) = latest {
         fate.as_of = Some(point_in_time);
         fate.source = format!("backup {}", name_of(backup));

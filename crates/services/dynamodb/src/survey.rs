@@ -363,18 +363,18 @@ mod tests {
     #[test]
     fn distances_are_from_the_leader() {
         let matched = vec![(node('a'), 120), (node('b'), 119), (node('c'), 20)];
-        let shown = survey(&[
+        let view = survey(&[
             ('a', counted(true, 110, matched)),
             ('b', counted(false, 100, vec![])),
         ]);
-        assert_eq!(shown.leader, Some(node('a')));
-        assert_eq!(shown.missing, [node('c')]);
-        assert_eq!((shown.reads_per_s, shown.writes_per_s), (6, 5));
+        assert_eq!(view.leader, Some(node('a')));
+        assert_eq!(view.missing, [node('c')]);
+        assert_eq!((view.reads_per_s, view.writes_per_s), (6, 5));
         assert_eq!(
-            (shown.items, shown.bytes, shown.outbox_entries),
+            (view.items, view.bytes, view.outbox_entries),
             (110, 1_100, 2)
         );
-        let lags: Vec<_> = shown
+        let lags: Vec<_> = view
             .replicas
             .iter()
             .map(|r| (r.answers, r.lag_entries))
@@ -387,8 +387,8 @@ mod tests {
 
     #[test]
     fn without_a_leader_no_distance_is_told() {
-        let shown = survey(&[('b', counted(false, 100, vec![]))]);
-        assert_eq!((shown.leader, shown.items), (None, 100));
-        assert!(shown.replicas.iter().all(|r| r.lag_entries.is_none()));
+        let view = survey(&[('b', counted(false, 100, vec![]))]);
+        assert_eq!((view.leader, view.items), (None, 100));
+        assert!(view.replicas.iter().all(|r| r.lag_entries.is_none()));
     }
 }

@@ -9,8 +9,8 @@ use crate::model::{
 };
 
 /// Adds an event about a cache to a transaction.
-pub fn tell(txn: Txn, at: UnixMillis, id: &str, cache: &Cache, message: &str) -> Txn {
-    tell_of(txn, at, id, (cache.kind, &cache.settings), message)
+pub fn add_event(txn: Txn, at: UnixMillis, id: &str, cache: &Cache, message: &str) -> Txn {
+    add_event_of(txn, at, id, (cache.kind, &cache.settings), message)
 }
 
 /// The name under which the API shows a member: a cache cluster, or a node of one.
@@ -78,13 +78,13 @@ pub(crate) fn membership_changes(id: &str, before: &Cache, after: &Cache) -> Vec
 }
 
 /// Adds an event about a snapshot to a transaction: AWS reports it as the cache's event.
-pub(crate) fn tell_of_snapshot(
+pub(crate) fn add_snapshot_event(
     txn: Txn,
     at: UnixMillis,
     snapshot: &Snapshot,
     message: &str,
 ) -> Txn {
-    tell_of(
+    add_event_of(
         txn,
         at,
         &snapshot.cache,
@@ -93,7 +93,7 @@ pub(crate) fn tell_of_snapshot(
     )
 }
 
-fn tell_of(
+fn add_event_of(
     txn: Txn,
     at: UnixMillis,
     id: &str,

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, CatalogError, Comeback, Draft, Fate, Objects, Record, Recoverable, Stored, View,
-    is_object_of, key_of,
+    Archived, CatalogError, Draft, Objects, Record, Recoverable, RecoveryPlan, RestoreProgress,
+    Stored, View, is_object_of, key_of,
 };
 
 use crate::model::{
@@ -89,7 +89,11 @@ impl Recoverable for Caches {
         Ok(Some(key_of::<Snapshot>(&backup.id)))
     }
 
-    fn restore(&self, catalog: &mut Draft, now: UnixMillis) -> Result<Vec<Fate>, CatalogError> {
+    fn restore(
+        &self,
+        catalog: &mut Draft,
+        now: UnixMillis,
+    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
         let mut fates = Vec::new();
         for stored in catalog.list::<Cache>()? {
             fates.extend(renew(catalog, stored, now)?);
@@ -102,7 +106,7 @@ impl Recoverable for Caches {
         catalog: &mut Draft,
         zone: &ZoneName,
         now: UnixMillis,
-    ) -> Result<Vec<Fate>, CatalogError> {
+    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
         let mut fates = Vec::new();
         for mut stored in catalog.list::<Cache>()? {
             let cache = &mut stored.record;
@@ -123,14 +127,14 @@ impl Recoverable for Caches {
                 }
             };
             catalog.put(&stored.id, &stored.record);
-            fates.push(Fate::new(&stored.id, source));
+            fates.push(RecoveryPlan::new(&stored.id, source));
         }
         Ok(fates)
     }
 
-    fn comeback(&self, catalog: &Draft, id: &str) -> Result<Comeback, CatalogError> {
+    fn progress(&self, catalog: &Draft, id: &str) -> Result<RestoreProgress, CatalogError> {
         let Some(cache) = catalog.read::<Cache>(id)? else {
-            return Ok(Comeback::Failed(None));
+            return Ok(RestoreProgress::Failed(None));
         };
         let mut members = cache
             .topology
@@ -139,14 +143,16 @@ impl Recoverable for Caches {
             .flat_map(|shard| shard.members.values());
         let settings = &cache.settings;
         Ok(match cache.status {
-            Status::CreateFailed | Status::RestoreFailed => Comeback::Failed(cache.status_detail),
-            _ if members.any(|member| member.node.is_none()) => Comeback::Unplaced(format!(
+            Status::CreateFailed | Status::RestoreFailed => {
+                RestoreProgress::Failed(cache.status_detail)
+            }
+            _ if members.any(|member| member.node.is_none()) => RestoreProgress::Unplaced(format!(
                 "{} {}",
                 settings.engine.as_str(),
                 settings.engine_version
             )),
-            Status::Creating => Comeback::UnderWay,
-            _ => Comeback::Back,
+            Status::Creating => RestoreProgress::UnderWay,
+            _ => RestoreProgress::Back,
         })
     }
 }
@@ -180,13 +186,13 @@ fn keep_zone(shard: &mut Shard, zone: &ZoneName, is_cluster: bool, now: UnixMill
         return false;
     }
     if !shard.primary_member().is_some_and(is_there) {
-        let heir = shard
+        let successor = shard
             .replicas()
             .find(|(_, member)| is_there(member) && member.state == MemberState::Running);
-        match heir.map(|(number, _)| number) {
+        match successor.map(|(number, _)| number) {
             None => return false,
-            Some(heir) if is_cluster => shard.takeover = Some(heir),
-            Some(heir) => drop(shard.succeed(heir)),
+            Some(successor) if is_cluster => shard.takeover = Some(successor),
+            Some(successor) => drop(shard.succeed(successor)),
         }
     }
     shard.coordinated = None;
@@ -212,7 +218,7 @@ fn unplaced(old: &Shard, slots: Vec<SlotRange>, now: UnixMillis) -> Shard {
             created_at: old.created_at,
             incarnation: old.incarnation + 1,
             tags: old.tags.clone(),
-            ..Member::asked(old.endpoint, old.zone_asked.clone(), now)
+            ..Member::requested(old.endpoint, old.zone_asked.clone(), now)
         };
         (*number, member)
     });
@@ -231,7 +237,7 @@ fn renew(
     catalog: &mut Draft,
     stored: Stored<Cache>,
     now: UnixMillis,
-) -> Result<Option<Fate>, CatalogError> {
+) -> Result<Option<RecoveryPlan>, CatalogError> {
     let Stored {
         id,
         record: mut cache,
@@ -250,20 +256,20 @@ fn renew(
     });
     let unfit = latest.take_if(|stored| stored.record.shards.len() > cache.topology.shards.len());
     let fate = match (&latest, unfit) {
-        (Some(snapshot), _) => Fate {
+        (Some(snapshot), _) => RecoveryPlan {
             as_of: Some(snapshot.record.created_at),
             objects: objects_of(&snapshot.record),
-            ..Fate::new(&id, format!("snapshot {}", snapshot.id))
+            ..RecoveryPlan::new(&id, format!("snapshot {}", snapshot.id))
         },
-        (_, Some(snapshot)) => Fate::new(
+        (_, Some(snapshot)) => RecoveryPlan::new(
             &id,
             format!(
                 "EMPTY: snapshot {} has more shards. Restore it into a new cache",
                 snapshot.id
             ),
         ),
-        _ if !cache.has_snapshots() => Fate::new(&id, "EMPTY: Memcached keeps nothing"),
-        _ => Fate::new(&id, Fate::EMPTY),
+        _ if !cache.has_snapshots() => RecoveryPlan::new(&id, "EMPTY: Memcached keeps nothing"),
+        _ => RecoveryPlan::new(&id, RecoveryPlan::EMPTY),
     };
     for (index, shard) in cache.topology.shards.values_mut().enumerate() {
         // Shards that came after the snapshot get their slots by resharding.

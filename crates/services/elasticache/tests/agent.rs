@@ -161,7 +161,7 @@ fn record(kind: CacheKind, engine: Engine, version: &str) -> Cache {
         ..Shard::default()
     };
     for (number, node) in (1..).zip(NODES) {
-        let mut member = Member::asked((7100 + number).into(), None, UnixMillis::now());
+        let mut member = Member::requested((7100 + number).into(), None, UnixMillis::now());
         member.node = Some(node.parse::<NodeId>().unwrap());
         shard.members.insert(MemberNumber(number), member);
     }
@@ -232,16 +232,16 @@ fn set_and_wait(at: SocketAddr, value: &str) -> String {
     let script = format!("SET k {value}\nWAIT 2 10000\n");
     let ip = at.ip().to_string();
     let port = at.port().to_string();
-    let mut asked = Command::new("redis-cli")
+    let mut call = Command::new("redis-cli")
         .args(["-h", &ip, "-p", &port])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut stdin = asked.stdin.take().unwrap();
+    let mut stdin = call.stdin.take().unwrap();
     stdin.write_all(script.as_bytes()).unwrap();
     drop(stdin);
-    let output = asked.wait_with_output().unwrap();
+    let output = call.wait_with_output().unwrap();
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 

@@ -3,13 +3,13 @@
 pub(crate) use quorate_cloudwatch::{AlarmState, alarm_name};
 
 use crate::region::FisRegion;
-use crate::world::Trouble;
+use crate::world::FaultError;
 
 /// The state of one of the region's alarms, as this gateway last heard it.
-pub(crate) fn alarm_state(region: &FisRegion, arn: &str) -> Result<AlarmState, Trouble> {
+pub(crate) fn alarm_state(region: &FisRegion, arn: &str) -> Result<AlarmState, FaultError> {
     let is_here = arn.split(':').nth(3) == Some(region.name.as_str());
     let name = alarm_name(arn).filter(|_| is_here).unwrap_or_default();
     quorate_cloudwatch::alarm_state(region.catalog.view(), name)?.ok_or_else(|| {
-        Trouble(format!("The alarm {arn} does not exist in {}. Create it with `aws cloudwatch put-metric-alarm`.", region.name))
+        FaultError(format!("The alarm {arn} does not exist in {}. Create it with `aws cloudwatch put-metric-alarm`.", region.name))
     })
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{AccountId, RegionName, UnixMillis, ZoneName};
 use quorate_control::Record;
 
-use crate::offerings::{self, Deed};
+use crate::offerings::{self, ActionKind};
 use crate::template::Plan;
 use crate::verdict::Finding;
 use crate::world::{Fault, Hold, Kind};
@@ -131,12 +131,15 @@ impl Experiment {
     pub(crate) fn hold(&self, id: &str, name: &str, resource: &Resolved) -> Option<Hold> {
         let action = &self.plan.actions[name];
         let fault = match offerings::offer(&action.action_id)?.deed {
-            Deed::InterruptPower => Fault::Power {
+            ActionKind::InterruptPower => Fault::Power {
                 group: resource.id.clone(),
                 zone: resource.zone.clone()?,
             },
-            Deed::PauseReplication => Fault::Isolation(resource.regions.clone()),
-            Deed::AssertAlarms | Deed::Wait | Deed::Failover | Deed::Reboot => return None,
+            ActionKind::PauseReplication => Fault::Isolation(resource.regions.clone()),
+            ActionKind::AssertAlarms
+            | ActionKind::Wait
+            | ActionKind::Failover
+            | ActionKind::Reboot => return None,
         };
         Some(Hold {
             id: format!("{id}{}", digest(&format!("{name} {}", resource.arn))),

@@ -18,4 +18,4 @@ mod world;
 
 pub use api::FisService;
 pub use region::FisRegion;
-pub use world::{Fault, Hold, Kind, Sight, Trouble, World};
+pub use world::{Fault, FaultError, Hold, Kind, Observation, World};

@@ -4,7 +4,7 @@ use crate::world::Kind;
 
 /// The kind of fault or operation that an FIS action performs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Deed {
+pub(crate) enum ActionKind {
     AssertAlarms,
     PauseReplication,
     InterruptPower,
@@ -22,7 +22,7 @@ pub(crate) struct Parameter {
 
 pub(crate) struct Offer {
     pub(crate) id: &'static str,
-    pub(crate) deed: Deed,
+    pub(crate) deed: ActionKind,
     pub(crate) description: &'static str,
     /// The FIS action's target, if it has one: its key in the action's `targets` map, and its resource type.
     pub(crate) target: Option<(&'static str, &'static str)>,
@@ -47,7 +47,7 @@ const DURATION: Parameter = Parameter {
 pub(crate) static ACTIONS: [Offer; 7] = [
     Offer {
         id: "aws:cloudwatch:assert-alarm-state",
-        deed: Deed::AssertAlarms,
+        deed: ActionKind::AssertAlarms,
         description: "Fails unless each alarm is in one of the states.",
         target: None,
         parameters: &[
@@ -65,14 +65,14 @@ pub(crate) static ACTIONS: [Offer; 7] = [
     },
     Offer {
         id: "aws:dynamodb:global-table-pause-replication",
-        deed: Deed::PauseReplication,
+        deed: ActionKind::PauseReplication,
         description: "Cuts the links between this region and the table's other regions.",
         target: Some(("Tables", "aws:dynamodb:global-table")),
         parameters: &[DURATION],
     },
     Offer {
         id: "aws:elasticache:interrupt-cluster-az-power",
-        deed: Deed::InterruptPower,
+        deed: ActionKind::InterruptPower,
         description: "The older name of aws:elasticache:replicationgroup-interrupt-az-power.",
         target: Some((
             "ReplicationGroups",
@@ -82,28 +82,28 @@ pub(crate) static ACTIONS: [Offer; 7] = [
     },
     Offer {
         id: "aws:elasticache:replicationgroup-interrupt-az-power",
-        deed: Deed::InterruptPower,
+        deed: ActionKind::InterruptPower,
         description: "Takes the power from the group's cache nodes in one zone.",
         target: Some(("ReplicationGroups", "aws:elasticache:replicationgroup")),
         parameters: &[DURATION],
     },
     Offer {
         id: "aws:fis:wait",
-        deed: Deed::Wait,
+        deed: ActionKind::Wait,
         description: "Waits. Stop conditions are watched meanwhile.",
         target: None,
         parameters: &[DURATION],
     },
     Offer {
         id: "aws:rds:failover-db-cluster",
-        deed: Deed::Failover,
+        deed: ActionKind::Failover,
         description: "Fails a DB cluster over to one of its readers.",
         target: Some(("Clusters", "aws:rds:cluster")),
         parameters: &[],
     },
     Offer {
         id: "aws:rds:reboot-db-instances",
-        deed: Deed::Reboot,
+        deed: ActionKind::Reboot,
         description: "Reboots DB instances.",
         target: Some(("DBInstances", "aws:rds:db")),
         parameters: &[Parameter {

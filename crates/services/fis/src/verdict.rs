@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::world::Sight;
+use crate::world::Observation;
 
 /// A resource has recovered once it has been healthy for this long: a node's report may be slightly stale.
 const STEADY_MS: u64 = 1_000;
@@ -24,19 +24,19 @@ pub(crate) struct Finding {
 /// The polls of one resource, from the start of its fault. Times are milliseconds from that start.
 #[derive(Debug)]
 pub(crate) struct Watch {
-    before: Sight,
-    last: Sight,
+    before: Observation,
+    last: Observation,
     last_ms: u64,
     without_writes_ms: u64,
     /// The total time during which polls of the resource failed, so that its state is unknown.
     blind_ms: u64,
     waiting_writes_max: u64,
     fault_ended_ms: Option<u64>,
-    whole_since_ms: Option<u64>,
+    healthy_since_ms: Option<u64>,
 }
 
 impl Watch {
-    pub(crate) fn new(before: Sight) -> Watch {
+    pub(crate) fn new(before: Observation) -> Watch {
         Watch {
             last: before.clone(),
             before,
@@ -45,17 +45,17 @@ impl Watch {
             blind_ms: 0,
             waiting_writes_max: 0,
             fault_ended_ms: None,
-            whole_since_ms: None,
+            healthy_since_ms: None,
         }
     }
 
     /// Records a poll's result, which is none if it failed. A result covers the time since the previous poll.
-    pub(crate) fn see(&mut self, now_ms: u64, sight: Option<Sight>) {
+    pub(crate) fn see(&mut self, now_ms: u64, sight: Option<Observation>) {
         let passed_ms = now_ms.saturating_sub(self.last_ms);
         self.last_ms = now_ms;
         let Some(sight) = sight else {
             self.blind_ms += passed_ms;
-            self.whole_since_ms = None;
+            self.healthy_since_ms = None;
             return;
         };
         if sight.takes_writes == Some(false) {
@@ -63,11 +63,11 @@ impl Watch {
         }
         let waiting = sight.waiting_writes.unwrap_or(0);
         self.waiting_writes_max = self.waiting_writes_max.max(waiting);
-        let is_whole = self.fault_ended_ms.is_some()
+        let is_complete = self.fault_ended_ms.is_some()
             && sight.is_settled
             && sight.takes_writes != Some(false)
             && sight.copies_ready >= self.before.copies_ready.min(sight.copies);
-        self.whole_since_ms = is_whole.then(|| self.whole_since_ms.unwrap_or(now_ms));
+        self.healthy_since_ms = is_complete.then(|| self.healthy_since_ms.unwrap_or(now_ms));
         self.last = sight;
     }
 
@@ -80,7 +80,7 @@ impl Watch {
     }
 
     pub(crate) fn is_back(&self) -> bool {
-        let since = self.whole_since_ms;
+        let since = self.healthy_since_ms;
         since.is_some_and(|since| self.last_ms - since >= STEADY_MS)
     }
 
@@ -106,7 +106,7 @@ impl Watch {
             said.push(format!("Up to {most} writes waited for another region."));
         }
         let ended_ms = self.fault_ended_ms.unwrap_or(self.last_ms);
-        let back_ms = self.whole_since_ms.filter(|_| self.is_back());
+        let back_ms = self.healthy_since_ms.filter(|_| self.is_back());
         let recovery_ms = back_ms.map(|at| at.saturating_sub(ended_ms));
         let ready = self.last.copies_ready;
         let copies = self.last.copies;
@@ -158,8 +158,8 @@ fn seconds(ms: u64) -> String {
 mod tests {
     use super::*;
 
-    fn sight(writer: &str, takes_writes: bool, copies_ready: usize) -> Option<Sight> {
-        Some(Sight {
+    fn sight(writer: &str, takes_writes: bool, copies_ready: usize) -> Option<Observation> {
+        Some(Observation {
             writer: writer.to_owned(),
             takes_writes: Some(takes_writes),
             is_settled: true,
@@ -169,7 +169,7 @@ mod tests {
         })
     }
 
-    fn watched(polls: Vec<(u64, Option<Sight>)>) -> Watch {
+    fn watched(polls: Vec<(u64, Option<Observation>)>) -> Watch {
         let mut watch = Watch::new(sight("a", true, 2).unwrap());
         watch.end_fault(0);
         for (ms, sight) in polls {

@@ -10,11 +10,11 @@ use quorate_control::CatalogError;
 /// An error of injecting a fault or observing a resource. It consists of full sentences, which users read in an experiment's state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Trouble(pub String);
+pub struct FaultError(pub String);
 
-impl From<CatalogError> for Trouble {
-    fn from(error: CatalogError) -> Trouble {
-        Trouble(format!("The catalog failed: {error}."))
+impl From<CatalogError> for FaultError {
+    fn from(error: CatalogError) -> FaultError {
+        FaultError(format!("The catalog failed: {error}."))
     }
 }
 
@@ -58,7 +58,7 @@ pub struct Hold {
 
 /// One observation of a resource.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Sight {
+pub struct Observation {
     /// The location of the resource's writer, such as `us-east-1a`; empty if it has no single writer.
     pub writer: String,
     /// Whether the resource accepts writes; none if that cannot be observed, or it is not meant to.
@@ -76,11 +76,15 @@ pub struct Sight {
 /// Fault injection and internal observation for one region.
 pub trait World: Send + Sync {
     /// Injects a fault. Returns a description of what else the fault affects, which is empty if it affects only its target.
-    fn inject<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<String, Trouble>>;
+    fn inject<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<String, FaultError>>;
 
     /// Releases an FIS action's claim on an injected fault. Does nothing if it was never injected, or is already released.
-    fn undo<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<(), Trouble>>;
+    fn undo<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<(), FaultError>>;
 
     /// Polls a resource's state; none when it is gone.
-    fn poll<'a>(&'a self, kind: Kind, id: &'a str) -> Boxed<'a, Result<Option<Sight>, Trouble>>;
+    fn poll<'a>(
+        &'a self,
+        kind: Kind,
+        id: &'a str,
+    ) -> Boxed<'a, Result<Option<Observation>, FaultError>>;
 }

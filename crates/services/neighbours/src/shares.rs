@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Record, Stored, Txn};
 
-const LIFE_MS: u64 = 24 * 3_600_000;
+const TTL_MS: u64 = 24 * 3_600_000;
 
 /// Another region's permission to read one backup. Id in the catalog: the region, and the name of the backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,7 +74,7 @@ impl<'a> Shares<'a> {
             folders: folders.await?,
             used_at: self.now,
         };
-        let ended = view.select(|share: &Share| self.age_ms(share) > LIFE_MS)?;
+        let ended = view.select(|share: &Share| self.age_ms(share) > TTL_MS)?;
         let txn = ended
             .iter()
             .take(16)
@@ -83,7 +83,7 @@ impl<'a> Shares<'a> {
     }
 
     async fn renew(&self, Stored { id, record, .. }: Stored<Share>) -> Result<(), CatalogError> {
-        if self.age_ms(&record) > LIFE_MS / 2 {
+        if self.age_ms(&record) > TTL_MS / 2 {
             self.catalog
                 .commit(Txn::new().put(
                     &id,
@@ -106,7 +106,7 @@ impl<'a> Shares<'a> {
         };
         let covers = |share: &Share| {
             share.region == *self.region
-                && self.age_ms(share) <= LIFE_MS
+                && self.age_ms(share) <= TTL_MS
                 && share.folders.iter().any(holds)
         };
         match self.catalog.view().find(covers)? {

@@ -4,7 +4,7 @@ use quorate_base::{AccountId, Arn, RegionName, UnixMillis};
 use quorate_control::{Txn, event_id};
 
 use crate::model::{
-    Event, EventCategory, EventSource, Snapshot, SnapshotStatus, cluster_named, told_of_cluster,
+    Event, EventCategory, EventSource, Snapshot, SnapshotStatus, cluster_named, reword_for_cluster,
 };
 
 /// The region and the account that own the resources.
@@ -62,7 +62,7 @@ pub fn instance_event(
     category: EventCategory,
 ) -> (String, Event) {
     if let Some(cluster) = cluster_named(instance) {
-        return cluster_event(at, owner, cluster, &told_of_cluster(message), category);
+        return cluster_event(at, owner, cluster, &reword_for_cluster(message), category);
     }
     let of = (
         EventSource::DbInstance,

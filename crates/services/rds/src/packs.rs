@@ -62,7 +62,7 @@ pub(crate) async fn store_packs(
     };
     let mut packer = Packing::new(stem.to_owned(), now, PACK_BYTES, Box::new(hand_on))?;
     if let Some(earlier) = earlier
-        && let Some(manifest) = read_if_whole(archive, earlier).await?
+        && let Some(manifest) = read_if_intact(archive, earlier).await?
     {
         let shared = present_packs(archive, &manifest, now).await?;
         packer.share(manifest, |pack| shared.contains(&pack.name));
@@ -121,7 +121,7 @@ async fn read_manifest(archive: &Archive, object: &SnapshotObject) -> Result<Man
 }
 
 /// A snapshot's manifest; none for one of format 1, and for one that is lost.
-pub(crate) async fn read_if_whole(
+pub(crate) async fn read_if_intact(
     archive: &Archive,
     object: &SnapshotObject,
 ) -> Result<Option<Manifest>, PacksError> {

@@ -69,10 +69,10 @@ impl WantedParameters {
     /// Caps a server's shared memory at what this host can give, unless the parameter group sets it. AWS's large classes exceed
     /// many hosts.
     pub fn fit_to_host(&mut self, memory_bytes: u64, group: Option<&ParameterGroup>) {
-        let is_asked = group.is_some_and(|group| group.settings.contains_key(SHARED_BUFFERS));
+        let is_requested = group.is_some_and(|group| group.settings.contains_key(SHARED_BUFFERS));
         let pages = self.settings.get(SHARED_BUFFERS);
         let pages = pages.and_then(|pages| pages.parse::<u64>().ok());
-        if is_asked || pages.is_none_or(|pages| pages * PAGE_BYTES <= memory_bytes / 4 * 3) {
+        if is_requested || pages.is_none_or(|pages| pages * PAGE_BYTES <= memory_bytes / 4 * 3) {
             return;
         }
         let fitting = memory_bytes / 4 / PAGE_BYTES;
@@ -107,8 +107,8 @@ const PAGE_BYTES: u64 = 8_192;
 
 /// The memory of this host; the largest number where the system does not tell it.
 pub fn host_memory_bytes() -> u64 {
-    let told = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    let total = told.lines().find_map(|line| line.strip_prefix("MemTotal:"));
+    let text = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
+    let total = text.lines().find_map(|line| line.strip_prefix("MemTotal:"));
     let kib = total.and_then(|total| total.trim().trim_end_matches(" kB").parse::<u64>().ok());
     kib.map_or(u64::MAX, |kib| kib * 1_024)
 }

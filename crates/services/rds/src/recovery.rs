@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use quorate_backup::{Base, LogChain, LogRun, Manifest, cut_missing, end_chain, restorable};
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, CatalogError, Comeback, Draft, Endpoint, Fate, Objects, Record, Recoverable,
-    Rollback, Stored, Txn, View, is_object_of, key_of,
+    Archived, CatalogError, Draft, Endpoint, Objects, Record, Recoverable, RecoveryPlan,
+    RestoreProgress, Rollback, Stored, Txn, View, is_object_of, key_of,
 };
 
 use crate::blue_green::{Deployment, Stage};
@@ -178,7 +178,11 @@ impl Recoverable for Instances {
         Ok(None)
     }
 
-    fn restore(&self, catalog: &mut Draft, now: UnixMillis) -> Result<Vec<Fate>, CatalogError> {
+    fn restore(
+        &self,
+        catalog: &mut Draft,
+        now: UnixMillis,
+    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
         catalog.change_all(Deployment::abandon)?;
         let mut fates = Vec::new();
         for mut stored in catalog.list::<Instance>()? {
@@ -196,7 +200,7 @@ impl Recoverable for Instances {
         catalog: &mut Draft,
         zone: &ZoneName,
         now: UnixMillis,
-    ) -> Result<Vec<Fate>, CatalogError> {
+    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
         catalog.change_all(|deployment: &mut Deployment| {
             // Keep a blue/green deployment whose green side was opening to clients. The lost zones may have completed that
             // switchover, and the green side may have taken writes.
@@ -210,7 +214,7 @@ impl Recoverable for Instances {
         let mut set_back = Vec::new();
         for stored in &instances {
             let mut record = stored.record.clone();
-            let Some(is_whole) = keep_zone(&mut record.topology, zone, now) else {
+            let Some(is_complete) = keep_zone(&mut record.topology, zone, now) else {
                 set_back.push(&stored.id);
                 fates.extend(renew(catalog, stored, now)?);
                 continue;
@@ -222,44 +226,45 @@ impl Recoverable for Instances {
             {
                 record.order = Some(Order::Promote);
                 "its copy, which is promoted: it may have more than its source"
-            } else if is_whole {
+            } else if is_complete {
                 "its copy: nothing is lost"
             } else {
                 set_back.push(&stored.id);
                 "a standby that was NOT IN SYNC: a restore to a point in time may have more"
             };
             replace(catalog, stored, &record)?;
-            fates.push(Fate::new(&stored.id, source));
+            fates.push(RecoveryPlan::new(&stored.id, source));
         }
         Ok(fates)
     }
 
-    fn comeback(&self, catalog: &Draft, id: &str) -> Result<Comeback, CatalogError> {
+    fn progress(&self, catalog: &Draft, id: &str) -> Result<RestoreProgress, CatalogError> {
         let Some(instance) = catalog.read::<Instance>(id)? else {
-            return Ok(Comeback::Failed(None));
+            return Ok(RestoreProgress::Failed(None));
         };
         let is_far = catalog.read::<Following>(&instance.resource_id)?.is_some();
         let source = instance
             .source
             .as_ref()
             .filter(|_| !is_far)
-            .map(|source| self.comeback(catalog, source));
+            .map(|source| self.progress(catalog, source));
         let settings = &instance.settings;
         Ok(match (instance.status, source.transpose()?) {
             (Status::Failed | Status::IncompatibleParameters, _) => {
-                Comeback::Failed(instance.status_detail)
+                RestoreProgress::Failed(instance.status_detail)
             }
-            (_, Some(Comeback::Failed(_))) => {
-                Comeback::Failed(Some(String::from("its source has failed")))
+            (_, Some(RestoreProgress::Failed(_))) => {
+                RestoreProgress::Failed(Some(String::from("its source has failed")))
             }
-            _ if instance.topology.primary.is_none() => {
-                Comeback::Unplaced(format!("{} {}", settings.engine, settings.engine_version))
+            _ if instance.topology.primary.is_none() => RestoreProgress::Unplaced(format!(
+                "{} {}",
+                settings.engine, settings.engine_version
+            )),
+            (Status::Creating, source) if source == Some(RestoreProgress::Later) || is_far => {
+                RestoreProgress::Later
             }
-            (Status::Creating, source) if source == Some(Comeback::Later) || is_far => {
-                Comeback::Later
-            }
-            (Status::Creating, _) => Comeback::UnderWay,
-            _ => Comeback::Back,
+            (Status::Creating, _) => RestoreProgress::UnderWay,
+            _ => RestoreProgress::Back,
         })
     }
 }
@@ -354,25 +359,25 @@ fn objects_of(object: &SnapshotObject) -> Objects {
 /// if the zone has no copy.
 fn keep_zone(topology: &mut Topology, zone: &ZoneName, now: UnixMillis) -> Option<bool> {
     let primary = topology.primary.clone()?;
-    let mut is_whole = primary.zone() == *zone;
-    if !is_whole {
+    let mut is_complete = primary.zone() == *zone;
+    if !is_complete {
         let has_data = |state| matches!(state, MemberState::Running | MemberState::Stopped);
         let mut members = topology.members.iter();
-        let (heir, _) =
+        let (successor, _) =
             members.find(|(node, member)| node.zone() == *zone && has_data(member.state))?;
-        let heir = heir.clone();
-        is_whole = topology.is_promotable(&heir);
-        topology.members.retain(|node, _| *node == heir);
+        let successor = successor.clone();
+        is_complete = topology.is_promotable(&successor);
+        topology.members.retain(|node, _| *node == successor);
         // The operator has accepted that this copy may lack commits.
         (topology.in_sync, topology.second, topology.successor) = (true, None, None);
-        topology.promote(&heir, "the other zones are lost", now);
+        topology.promote(&successor, "the other zones are lost", now);
     }
     topology
         .members
         .retain(|node, _| topology.primary.as_ref() == Some(node));
     (topology.second, topology.successor) = (None, None);
     topology.restart_primary();
-    Some(is_whole)
+    Some(is_complete)
 }
 
 /// The restore that loses the least data, and its point in time.
@@ -411,7 +416,7 @@ fn renew(
     catalog: &mut Draft,
     stored: &Stored<Instance>,
     now: UnixMillis,
-) -> Result<Option<Fate>, CatalogError> {
+) -> Result<Option<RecoveryPlan>, CatalogError> {
     let old = stored.record.clone();
     let mut record = Instance {
         pending: old.pending,
@@ -443,7 +448,7 @@ fn renew(
             },
         );
     }
-    let mut fate = Fate::new(&stored.id, Fate::EMPTY);
+    let mut fate = RecoveryPlan::new(&stored.id, RecoveryPlan::EMPTY);
     let (as_of, restore) = latest(catalog, &id, now)?.unzip();
     if let Some(source) = &record.source {
         fate.source = format!("a new copy of {source}");

@@ -83,7 +83,7 @@ impl Api for TaggingService {
                 "ResourceTagMappingList",
                 pager.cut(
                     all.iter()
-                        .map(|(arn, tags)| (arn.clone(), shown(arn, tags))),
+                        .map(|(arn, tags)| (arn.clone(), resource_view(arn, tags))),
                 ),
             ),
         };
@@ -93,7 +93,7 @@ impl Api for TaggingService {
     }
 }
 
-fn shown(arn: &str, tags: &TagMap) -> Value {
+fn resource_view(arn: &str, tags: &TagMap) -> Value {
     let tags = tags
         .iter()
         .map(|(key, value)| json!({ "Key": key, "Value": value }));

@@ -116,7 +116,7 @@ async fn answer(state: &Mutex<State>, request: Request<Incoming>) -> Result<Answ
     let url = Url::parse(&format!("http://s3{}", head.uri)).unwrap();
     let path = url.path().trim_start_matches('/');
     let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
-    let asked = S3Request {
+    let call = S3Request {
         method: head.method,
         key: key.to_owned(),
         query: url.query_pairs().into_owned().collect(),
@@ -124,10 +124,10 @@ async fn answer(state: &Mutex<State>, request: Request<Incoming>) -> Result<Answ
         body,
     };
     let mut state = state.lock().unwrap();
-    let keys: Vec<&str> = asked.query.keys().map(String::as_str).collect();
-    let line = format!("{} {key} {}", asked.method, keys.join("&"));
+    let keys: Vec<&str> = call.query.keys().map(String::as_str).collect();
+    let line = format!("{} {key} {}", call.method, keys.join("&"));
     state.log.push(line.clone());
-    if !asked.is_signed() {
+    if !call.is_signed() {
         return Ok(failure(403, "SignatureDoesNotMatch"));
     }
     if bucket != "backups" {
@@ -136,11 +136,11 @@ async fn answer(state: &Mutex<State>, request: Request<Incoming>) -> Result<Answ
     let found = state.script.iter().position(|s| line.contains(s.holds));
     if let Some(scripted) = found.map(|at| state.script.remove(at)) {
         if scripted.is_done {
-            state.carry_out(&asked);
+            state.carry_out(&call);
         }
         return Ok(failure(scripted.status, scripted.code));
     }
-    Ok(state.carry_out(&asked))
+    Ok(state.carry_out(&call))
 }
 
 impl S3Request {
@@ -158,33 +158,34 @@ impl S3Request {
 }
 
 impl State {
-    fn carry_out(&mut self, asked: &S3Request) -> Answer {
-        let upload = asked.query.get("uploadId");
-        match (asked.method.as_str(), upload) {
-            ("GET", _) if asked.key.is_empty() => self.list(asked),
-            ("GET" | "HEAD", _) => self.get(asked),
-            ("PUT", Some(upload)) => self.put_part(asked, upload),
-            ("PUT", None) => self.put(asked),
-            ("POST", None) if asked.query.contains_key("uploads") => self.begin(),
-            ("POST", Some(upload)) => self.complete(asked, upload),
+    fn carry_out(&mut self, request: &S3Request) -> Answer {
+        let upload = request.query.get("uploadId");
+        match (request.method.as_str(), upload) {
+            ("GET", _) if request.key.is_empty() => self.list(request),
+            ("GET" | "HEAD", _) => self.get(request),
+            ("PUT", Some(upload)) => self.put_part(request, upload),
+            ("PUT", None) => self.put(request),
+            ("POST", None) if request.query.contains_key("uploads") => self.begin(),
+            ("POST", Some(upload)) => self.complete(request, upload),
             ("DELETE", Some(upload)) => {
                 self.uploads.remove(upload);
                 plain(204, Bytes::new())
             }
             ("DELETE", None) => {
-                self.objects.remove(&asked.key);
+                self.objects.remove(&request.key);
                 plain(204, Bytes::new())
             }
             _ => failure(501, "NotImplemented"),
         }
     }
 
-    fn put(&mut self, asked: &S3Request) -> Answer {
-        if asked.header("if-none-match") == Some("*") && self.objects.contains_key(&asked.key) {
+    fn put(&mut self, request: &S3Request) -> Answer {
+        if request.header("if-none-match") == Some("*") && self.objects.contains_key(&request.key) {
             return failure(412, "PreconditionFailed");
         }
-        let Some(source) = asked.header("x-amz-copy-source") else {
-            self.objects.insert(asked.key.clone(), asked.body.clone());
+        let Some(source) = request.header("x-amz-copy-source") else {
+            self.objects
+                .insert(request.key.clone(), request.body.clone());
             return plain(200, Bytes::new());
         };
         let source = source
@@ -194,23 +195,23 @@ impl State {
         let Some(bytes) = self.objects.get(source).cloned() else {
             return failure(404, "NoSuchKey");
         };
-        self.objects.insert(asked.key.clone(), bytes);
+        self.objects.insert(request.key.clone(), bytes);
         xml("<CopyObjectResult><ETag>\"e\"</ETag></CopyObjectResult>")
     }
 
-    fn get(&self, asked: &S3Request) -> Answer {
-        let Some(bytes) = self.objects.get(&asked.key) else {
+    fn get(&self, request: &S3Request) -> Answer {
+        let Some(bytes) = self.objects.get(&request.key) else {
             return failure(404, "NoSuchKey");
         };
         let size = bytes.len();
-        let Some(range) = asked.header("range").map(|text| read_range(text, size)) else {
+        let Some(range) = request.header("range").map(|text| read_range(text, size)) else {
             return plain(200, bytes.clone());
         };
         let mut answer = plain(206, bytes.slice(range.clone()));
-        let shown = format!("bytes {}-{}/{size}", range.start, range.end - 1);
+        let displayed = format!("bytes {}-{}/{size}", range.start, range.end - 1);
         answer
             .headers_mut()
-            .insert("content-range", shown.parse().unwrap());
+            .insert("content-range", displayed.parse().unwrap());
         answer
     }
 
@@ -223,32 +224,32 @@ impl State {
         ))
     }
 
-    fn put_part(&mut self, asked: &S3Request, upload: &str) -> Answer {
+    fn put_part(&mut self, request: &S3Request, upload: &str) -> Answer {
         let Some(parts) = self.uploads.get_mut(upload) else {
             return failure(404, "NoSuchUpload");
         };
         parts.insert(
-            asked.query["partNumber"].parse().unwrap(),
-            asked.body.clone(),
+            request.query["partNumber"].parse().unwrap(),
+            request.body.clone(),
         );
         plain(200, Bytes::new())
     }
 
-    fn complete(&mut self, asked: &S3Request, upload: &str) -> Answer {
+    fn complete(&mut self, request: &S3Request, upload: &str) -> Answer {
         let Some(parts) = self.uploads.remove(upload) else {
             return failure(404, "NoSuchUpload");
         };
-        let named = std::str::from_utf8(&asked.body).unwrap();
+        let named = std::str::from_utf8(&request.body).unwrap();
         assert_eq!(named.matches("<PartNumber>").count(), parts.len());
         let bytes: Vec<u8> = parts.into_values().flatten().collect();
-        self.objects.insert(asked.key.clone(), Bytes::from(bytes));
+        self.objects.insert(request.key.clone(), Bytes::from(bytes));
         xml("<CompleteMultipartUploadResult><ETag>\"e\"</ETag></CompleteMultipartUploadResult>")
     }
 
-    fn list(&self, asked: &S3Request) -> Answer {
-        assert_eq!(asked.query["list-type"], "2");
-        let prefix = asked.query.get("prefix").map_or("", String::as_str);
-        let after = asked
+    fn list(&self, request: &S3Request) -> Answer {
+        assert_eq!(request.query["list-type"], "2");
+        let prefix = request.query.get("prefix").map_or("", String::as_str);
+        let after = request
             .query
             .get("continuation-token")
             .map_or("", String::as_str);

@@ -129,14 +129,14 @@ impl Manifest {
             is_unprepared: unprepared.is_some(),
             ..postcard::from_bytes(&plain).map_err(damaged)?
         };
-        if manifest.is_sound() {
+        if manifest.is_valid() {
             Ok(manifest)
         } else {
             Err(damaged("its manifest names something outside itself"))
         }
     }
 
-    fn is_sound(&self) -> bool {
+    fn is_valid(&self) -> bool {
         let mut paths = self
             .folders
             .iter()

@@ -15,7 +15,7 @@ use crate::meter::Meter;
 /// Bytes that one read takes at most.
 const READ_BYTES: usize = 16 << 10;
 /// Maximum pending requests. Above it, reading from the client pauses, and a client that never reads is disconnected.
-const ASKED_MAX: usize = 1_024;
+const PENDING_MAX: usize = 1_024;
 
 /// Copies both ways until both directions have ended. `counts` are the bytes to the node and to the client.
 ///
@@ -38,12 +38,12 @@ pub(crate) async fn carry_metered(
     counts: (&AtomicU64, &AtomicU64),
     meter: Option<&Meter>,
 ) -> io::Result<()> {
-    let asked = Mutex::default();
+    let pending = Mutex::default();
     let (from_client, to_client) = split(client);
     let (from_node, to_node) = split(node);
     tokio::try_join!(
-        ask(from_client, to_node, &asked, counts.0, meter),
-        reply(from_node, to_client, &asked, nodes, counts.1, meter),
+        ask(from_client, to_node, &pending, counts.0, meter),
+        reply(from_node, to_client, &pending, nodes, counts.1, meter),
     )?;
     Ok(())
 }
@@ -51,7 +51,7 @@ pub(crate) async fn carry_metered(
 async fn ask(
     mut client: impl AsyncRead + Unpin,
     mut node: impl AsyncWrite + Unpin,
-    asked: &Mutex<VecDeque<PendingQuery>>,
+    pending: &Mutex<VecDeque<PendingQuery>>,
     count: &AtomicU64,
     meter: Option<&Meter>,
 ) -> io::Result<()> {
@@ -67,9 +67,9 @@ async fn ask(
         requests.take(&read[..length], &mut out, &mut new);
         {
             // Queue the request before sending it: the reply may come at once.
-            let mut asked = asked.lock().expect("no holder of the lock panics");
-            asked.extend(new.drain(..));
-            if asked.len() > ASKED_MAX {
+            let mut pending = pending.lock().expect("no holder of the lock panics");
+            pending.extend(new.drain(..));
+            if pending.len() > PENDING_MAX {
                 return Err(io::Error::other("too many unanswered requests"));
             }
         }
@@ -88,7 +88,7 @@ async fn ask(
 async fn reply(
     mut node: impl AsyncRead + Unpin,
     mut client: impl AsyncWrite + Unpin,
-    asked: &Mutex<VecDeque<PendingQuery>>,
+    pending: &Mutex<VecDeque<PendingQuery>>,
     nodes: impl Fn() -> Option<Nodes>,
     count: &AtomicU64,
     meter: Option<&Meter>,
@@ -103,8 +103,8 @@ async fn reply(
         }
         let cluster = nodes();
         {
-            let mut asked = asked.lock().expect("no holder of the lock panics");
-            replies.take(&read[..length], &mut out, &mut asked, cluster.as_ref());
+            let mut pending = pending.lock().expect("no holder of the lock panics");
+            replies.take(&read[..length], &mut out, &mut pending, cluster.as_ref());
         }
         if let Some(meter) = meter {
             meter.charge(std::mem::take(&mut replies.unpaid_bytes));

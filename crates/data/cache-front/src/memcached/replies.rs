@@ -25,12 +25,12 @@ pub(super) struct Replies {
 
 impl Replies {
     /// Consumes memcached's reply bytes, and writes the bytes for the client to `out`. Each `MN` reply pops the pending request in
-    /// `asked` that it answers.
+    /// `pending` that it answers.
     pub(super) fn take(
         &mut self,
         mut bytes: &[u8],
         out: &mut Vec<u8>,
-        asked: &mut VecDeque<PendingQuery>,
+        pending: &mut VecDeque<PendingQuery>,
         cluster: Option<&Nodes>,
     ) {
         // Detect the first byte of a binary protocol response or of a TLS handshake.
@@ -65,7 +65,7 @@ impl Replies {
                 self.line.extend_from_slice(piece);
             }
             if end.is_some() {
-                self.end_of_line(out, asked, cluster);
+                self.end_of_line(out, pending, cluster);
             } else if self.line.len() > LINE_BYTES_MAX {
                 out.append(&mut self.line);
                 self.passing = true;
@@ -76,7 +76,7 @@ impl Replies {
     fn end_of_line(
         &mut self,
         out: &mut Vec<u8>,
-        asked: &mut VecDeque<PendingQuery>,
+        pending: &mut VecDeque<PendingQuery>,
         cluster: Option<&Nodes>,
     ) {
         self.passing = false;
@@ -92,16 +92,18 @@ impl Replies {
             out.extend_from_slice(&line);
             return;
         }
-        match asked.pop_front() {
-            Some(PendingQuery::Config) => tell(out, "CONFIG cluster", cluster),
-            Some(PendingQuery::Key) => tell(out, "VALUE AmazonElastiCache:cluster", cluster),
+        match pending.pop_front() {
+            Some(PendingQuery::Config) => write_config(out, "CONFIG cluster", cluster),
+            Some(PendingQuery::Key) => {
+                write_config(out, "VALUE AmazonElastiCache:cluster", cluster)
+            }
             Some(PendingQuery::NoOp) | None => out.extend_from_slice(&line),
         }
     }
 }
 
 /// Writes the auto discovery reply: the version, a line break, `host|address|port` of each with spaces between, a line break.
-fn tell(out: &mut Vec<u8>, head: &str, cluster: Option<&Nodes>) {
+fn write_config(out: &mut Vec<u8>, head: &str, cluster: Option<&Nodes>) {
     if let Some(cluster) = cluster {
         let node = |at: &std::net::SocketAddr| format!("{0}|{0}|{1}", at.ip(), at.port());
         let nodes: Vec<String> = cluster.addresses.iter().map(node).collect();
@@ -134,12 +136,12 @@ mod tests {
             body.len()
         );
         for piece in [1, 2, 5, input.len()] {
-            let mut asked =
+            let mut requested =
                 VecDeque::from([PendingQuery::Config, PendingQuery::Key, PendingQuery::NoOp]);
             let mut replies = Replies::default();
             let mut out = Vec::new();
             for bytes in input.chunks(piece) {
-                replies.take(bytes, &mut out, &mut asked, Some(&cluster));
+                replies.take(bytes, &mut out, &mut requested, Some(&cluster));
             }
             assert_eq!(String::from_utf8(out).unwrap(), expected);
         }

@@ -76,13 +76,13 @@ impl Requests {
         self.cost.bytes += (keys as u64 * ECPU_BYTES).max(data_bytes(&words).unwrap_or(0));
     }
 
-    /// Consumes client bytes, and writes the bytes for memcached to `out`. Queues in `asked` each request that memcached will
+    /// Consumes client bytes, and writes the bytes for memcached to `out`. Queues in `pending` each request that memcached will
     /// answer with `MN`.
     pub(super) fn take(
         &mut self,
         mut bytes: &[u8],
         out: &mut Vec<u8>,
-        asked: &mut Vec<PendingQuery>,
+        pending: &mut Vec<PendingQuery>,
     ) {
         if self.first && !bytes.is_empty() {
             self.first = false;
@@ -121,7 +121,7 @@ impl Requests {
                         if self.is_serverless {
                             self.screen(&mut line);
                         }
-                        self.state = end_of_line(&line, out, asked);
+                        self.state = end_of_line(&line, out, pending);
                     }
                 }
             }
@@ -130,7 +130,7 @@ impl Requests {
 }
 
 /// Forwards a complete line, or its replacement.
-fn end_of_line(line: &[u8], out: &mut Vec<u8>, asked: &mut Vec<PendingQuery>) -> State {
+fn end_of_line(line: &[u8], out: &mut Vec<u8>, pending: &mut Vec<PendingQuery>) -> State {
     let words: Vec<&[u8]> = words(line).collect();
     let question = match words[..] {
         [b"config", b"get", b"cluster"] => Some(PendingQuery::Config),
@@ -142,7 +142,7 @@ fn end_of_line(line: &[u8], out: &mut Vec<u8>, asked: &mut Vec<PendingQuery>) ->
         Some(PendingQuery::NoOp) | None => out.extend_from_slice(line),
         Some(_) => out.extend_from_slice(NO_OP),
     }
-    asked.extend(question);
+    pending.extend(question);
     match data_bytes(&words) {
         // A data block is followed by its own CRLF, which takes two more bytes.
         Some(bytes) => State::Data(bytes + 2),
@@ -178,12 +178,12 @@ mod tests {
 
     fn sent(input: &[u8], piece: usize) -> (Vec<u8>, Vec<PendingQuery>) {
         let mut out = Vec::new();
-        let mut asked = Vec::new();
+        let mut requested = Vec::new();
         let mut requests = Requests::new(false);
         for bytes in input.chunks(piece) {
-            requests.take(bytes, &mut out, &mut asked);
+            requests.take(bytes, &mut out, &mut requested);
         }
-        (out, asked)
+        (out, requested)
     }
 
     #[test]
@@ -192,13 +192,13 @@ mod tests {
                       get AmazonElastiCache:cluster\r\nmn\r\nms k 4 T0\r\nmn\r\n\r\nquit\r\n";
         let expected = b"get a\r\nmn\r\nset k 0 0 21\r\nconfig get cluster\r\nx\r\nmn\r\nmn\r\nms k 4 T0\r\nmn\r\n\r\nquit\r\n";
         for piece in [1, 2, 7, input.len()] {
-            let (out, asked) = sent(input, piece);
+            let (out, requested) = sent(input, piece);
             assert_eq!(
                 String::from_utf8(out).unwrap(),
                 String::from_utf8(expected.to_vec()).unwrap()
             );
             assert_eq!(
-                asked,
+                requested,
                 [PendingQuery::Config, PendingQuery::Key, PendingQuery::NoOp]
             );
         }
@@ -213,7 +213,7 @@ mod tests {
         }
         let mut long = vec![b'a'; LINE_BYTES_MAX + 1];
         long.extend_from_slice(b"\nconfig get cluster\r\n");
-        let (out, asked) = sent(&long, 1_000);
-        assert!(out == long && asked.is_empty());
+        let (out, requested) = sent(&long, 1_000);
+        assert!(out == long && requested.is_empty());
     }
 }

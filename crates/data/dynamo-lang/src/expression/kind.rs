@@ -47,14 +47,14 @@ impl ExpressionKind {
         if text.len() <= EXPRESSION_BYTES_MAX {
             return Ok(());
         }
-        let told = match self {
+        let message = match self {
             ExpressionKind::Condition | ExpressionKind::Filter => {
                 format!(" expression size: {}", text.len())
             }
             _ => String::new(),
         };
         Err(self.error(format!(
-            "Expression size has exceeded the maximum allowed size;{told}"
+            "Expression size has exceeded the maximum allowed size;{message}"
         )))
     }
 }

@@ -94,13 +94,13 @@ fn check_keys<'a>(
     for key in keys {
         if key.len() > PLACEHOLDER_BYTES_MAX {
             // AWS's error includes the placeholder's length for `#name`, but not for `:value`.
-            let told = if sigil == '#' {
+            let text = if sigil == '#' {
                 format!(" size of key: {}", key.len())
             } else {
                 String::new()
             };
             return Err(ValidationError::new(format!(
-                "{map} contains invalid key: The expression attribute map contains a key that is too long;{told}"
+                "{map} contains invalid key: The expression attribute map contains a key that is too long;{text}"
             )));
         }
         let word = key.strip_prefix(sigil).unwrap_or("");

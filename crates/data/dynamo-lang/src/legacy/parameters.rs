@@ -64,13 +64,13 @@ pub fn check_parameters(found: &ParameterUse<'_>) -> Result<(), ValidationError>
             .map(|name| format!("{name} is null"))
             .collect();
         // For Query, AWS's message says "A and B are null" instead of "A is null and B is null".
-        let told = if has_query_names(found.value_expressions) {
+        let text = if has_query_names(found.value_expressions) {
             format!("{} are null", found.value_expressions.join(" and "))
         } else {
             nulls.join(" and ")
         };
         return Err(ValidationError::new(format!(
-            "ExpressionAttributeValues can only be specified when using expressions: {told}"
+            "ExpressionAttributeValues can only be specified when using expressions: {text}"
         )));
     }
     Ok(())

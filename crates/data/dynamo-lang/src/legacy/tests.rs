@@ -437,7 +437,7 @@ fn parameters_that_cannot_stand_together() {
         "ExpressionAttributeNames can only be specified when using expressions"
     );
     let values = "ExpressionAttributeValues can only be specified when using expressions: ";
-    for (value_expressions, told) in [
+    for (value_expressions, reported) in [
         (
             &query[..],
             "FilterExpression and KeyConditionExpression are null",
@@ -454,7 +454,7 @@ fn parameters_that_cannot_stand_together() {
                 value_expressions,
                 ..ParameterUse::default()
             }),
-            format!("{values}{told}")
+            format!("{values}{reported}")
         );
     }
     assert_eq!(

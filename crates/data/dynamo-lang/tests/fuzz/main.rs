@@ -54,11 +54,11 @@ fn run<S: Strategy>(inputs: S, attempt: impl Fn(&S::Value)) {
     while tried == 0 || Instant::now() < deadline {
         let input = inputs.new_tree(&mut runner).unwrap().current();
         let outcome = catch_unwind(AssertUnwindSafe(|| attempt(&input)));
-        assert!(outcome.is_ok(), "panicked on {}", shown(&input));
+        assert!(outcome.is_ok(), "panicked on {}", debug(&input));
         tried += 1;
     }
 }
 
-fn shown(input: &impl Debug) -> String {
+fn debug(input: &impl Debug) -> String {
     format!("{input:?}")
 }

@@ -146,7 +146,7 @@ impl Partition {
                 .get(layout::change_row(inner.id, sequence)),
         )?;
         stored
-            .map(|bytes| inner.sound(record::decode(&bytes, "change")))
+            .map(|bytes| inner.poison_on_error(record::decode(&bytes, "change")))
             .transpose()
     }
 
@@ -193,13 +193,13 @@ impl Partition {
         ) {
             let (key, image) = self
                 .inner
-                .sound(found.into_inner().map_err(StoreError::from))?;
+                .poison_on_error(found.into_inner().map_err(StoreError::from))?;
             let key = &key[prefix..];
             if bytes >= PAGE_BYTES_MAX {
                 return Ok(Some(key.to_vec()));
             }
             bytes += key.len() + image.len();
-            self.inner.sound(take(key, &image))?;
+            self.inner.poison_on_error(take(key, &image))?;
         }
         let next = spec.range.last.checked_add(1);
         Ok(next.map(|next| next.to_be_bytes().to_vec()))

@@ -147,8 +147,8 @@ impl Seeds {
     /// When partitions were left out, or read in another order.
     pub fn end(mut self) -> Result<(), StoreError> {
         self.sort_indexes()?;
-        let is_whole = self.items.is_empty() && self.of_indexes.is_empty();
-        is_whole
+        let is_complete = self.items.is_empty() && self.of_indexes.is_empty();
+        is_complete
             .then_some(())
             .ok_or(StoreError::Damaged("rows that belong to no partition"))
     }

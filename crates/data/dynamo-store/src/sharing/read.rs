@@ -51,7 +51,7 @@ impl PartitionSnapshot<'_> {
         self.bytes(row)?
             .map(|bytes| {
                 self.inner
-                    .sound(record::decode(&bytes, "row of a global table"))
+                    .poison_on_error(record::decode(&bytes, "row of a global table"))
             })
             .transpose()
     }
@@ -77,13 +77,13 @@ impl PartitionSnapshot<'_> {
         })
     }
 
-    /// Calls `poll` on the first page of keys in `span` that have a row of one of the kinds in `spaces`. The rest of `span` may lie
+    /// Calls `read` on the first page of keys in `span` that have a row of one of the kinds in `spaces`. The rest of `span` may lie
     /// in the next partition.
     fn page<T>(
         &self,
         spaces: &[Space],
         span: &Span,
-        poll: impl Fn(&Self, ItemKey) -> Result<T, StoreError>,
+        read: impl Fn(&Self, ItemKey) -> Result<T, StoreError>,
     ) -> Result<KeyPage<T>, ReadError> {
         let spec = self.state.spec();
         let limit = self.inner.shared.limits.shared_page_items;
@@ -106,7 +106,7 @@ impl PartitionSnapshot<'_> {
             {
                 let (row, value) = self
                     .inner
-                    .sound(row.into_inner().map_err(StoreError::from))?;
+                    .poison_on_error(row.into_inner().map_err(StoreError::from))?;
                 let key = ItemKey(row[prefix.len()..].to_vec());
                 if count >= limit || bytes >= PAGE_BYTES_MAX {
                     keys.split_off(&key);
@@ -120,7 +120,7 @@ impl PartitionSnapshot<'_> {
         Ok(KeyPage {
             found: keys
                 .into_iter()
-                .map(|key| poll(self, key))
+                .map(|key| read(self, key))
                 .collect::<Result<_, _>>()?,
             rest: end.and_then(|end| span.starting_at(end)),
         })

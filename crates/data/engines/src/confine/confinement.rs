@@ -57,11 +57,11 @@ impl Confinement {
         let outside = || io::Error::other(format!("{} is no member's folder", workdir.display()));
         let home = self.home_of(workdir).ok_or_else(outside)?;
         let others = view
-            .shown
+            .visible
             .iter()
             .filter(|path| !path.starts_with(home))
             .cloned();
-        let (sockets_shown, shared): (Vec<_>, _) =
+        let (visible_sockets, shared): (Vec<_>, _) =
             others.partition(|path| path.starts_with(sockets));
         let hidden = self
             .hidden
@@ -93,7 +93,7 @@ impl Confinement {
             signals_outside: view.signals_server,
             own: [home.to_path_buf()]
                 .into_iter()
-                .chain(sockets_shown)
+                .chain(visible_sockets)
                 .collect(),
             shared,
             programs,

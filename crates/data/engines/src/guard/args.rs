@@ -58,14 +58,14 @@ impl GuardArgs {
                 "--root" => {
                     parsed.view = Some(MountView {
                         root: PathBuf::from(value),
-                        shown: Vec::new(),
+                        visible: Vec::new(),
                         programs: Vec::new(),
                         signals_server: false,
                         beside: None,
                     });
                 }
                 "--show" => match &mut parsed.view {
-                    Some(view) => view.shown.push(PathBuf::from(value)),
+                    Some(view) => view.visible.push(PathBuf::from(value)),
                     None => return Err(String::from("--show needs a --root before it")),
                 },
                 "--beside" => match &mut parsed.view {
@@ -133,8 +133,8 @@ impl GuardArgs {
         option("--lease", self.lease_ns.map(|ns| ns.to_string().into()));
         if let Some(view) = &self.view {
             option("--root", Some(view.root.clone().into()));
-            for shown in &view.shown {
-                option("--show", Some(shown.clone().into()));
+            for visible in &view.visible {
+                option("--show", Some(visible.clone().into()));
             }
             if let Some(beside) = &view.beside {
                 option("--beside", Some(beside.root.clone().into()));
@@ -190,7 +190,7 @@ mod tests {
             lease_ns: Some(7),
             view: Some(MountView {
                 root: PathBuf::from("/srv/trixie"),
-                shown: vec![PathBuf::from("/d"), PathBuf::from("/run/d")],
+                visible: vec![PathBuf::from("/d"), PathBuf::from("/run/d")],
                 programs: Vec::new(),
                 signals_server: false,
                 beside: Some(Beside {

@@ -64,7 +64,7 @@ impl GuardProgram {
     ) -> process::Command {
         let args = GuardArgs {
             account: view
-                .shown
+                .visible
                 .first()
                 .map_or_else(|| account.ids(), |folder| account.of(folder).ids()),
             view: Some(view),

@@ -167,8 +167,8 @@ mod tests {
         fn a_message_is_whole_with_its_last_byte(password in prop::collection::vec(any::<u8>(), 0..300), cut: prop::sample::Index) {
             let message = bind(&password);
             let part = &message[..cut.index(message.len())];
-            let told = message_bytes(part).unwrap();
-            prop_assert!(told.is_none_or(|bytes| bytes == message.len()));
+            let reported = message_bytes(part).unwrap();
+            prop_assert!(reported.is_none_or(|bytes| bytes == message.len()));
             prop_assert!(read(part).is_err());
         }
 

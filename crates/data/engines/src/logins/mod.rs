@@ -14,10 +14,10 @@
 use std::collections::BTreeSet;
 
 mod bind;
-mod desk;
+mod login_server;
 mod peer;
 
-pub use desk::{Authorizer, LoginDesk, LoginQuestion};
+pub use login_server::{Authorizer, LoginQuestion, LoginServer};
 
 /// How a database server handles logins with IAM authentication tokens.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -28,9 +28,9 @@ pub enum TokenLogins {
     /// Token logins are enabled, but the engine cannot verify tokens, so it refuses those users.
     Refused,
     /// The database server verifies IAM tokens by querying this node's LDAP login server.
-    Asked {
+    Delegated {
         /// The address of the node's LDAP server that verifies IAM tokens.
-        desk: DeskAddress,
+        login_server: LoginServerAddress,
         /// Users who keep passwords though they are members of the IAM role `rds_iam`: see `keep_password_users`.
         password_users: BTreeSet<String>,
     },
@@ -38,7 +38,7 @@ pub enum TokenLogins {
 
 /// How one database server reaches its node's LDAP server, which verifies IAM tokens.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DeskAddress {
+pub struct LoginServerAddress {
     /// The port, on loopback.
     pub port: u16,
     /// The name by which the database server identifies itself in token checks: letters, digits and hyphens.

@@ -13,7 +13,7 @@ pub(super) fn user_of(client: SocketAddr, own: SocketAddr) -> Option<u32> {
 }
 
 fn find(table: &str, client: SocketAddrV4, own: SocketAddrV4) -> Option<u32> {
-    let ends = [told(client), told(own)];
+    let ends = [proc_address(client), proc_address(own)];
     table.lines().skip(1).find_map(|line| {
         let mut fields = line.split_whitespace().skip(1);
         let is_it = ends.iter().all(|end| fields.next() == Some(end.as_str()));
@@ -23,7 +23,7 @@ fn find(table: &str, client: SocketAddrV4, own: SocketAddrV4) -> Option<u32> {
 }
 
 /// Formats an address as `/proc/net/tcp` does: in hexadecimal, with the IP address in native byte order.
-fn told(address: SocketAddrV4) -> String {
+fn proc_address(address: SocketAddrV4) -> String {
     let number = u32::from_ne_bytes(address.ip().octets());
     format!("{number:08X}:{:04X}", address.port())
 }

@@ -208,12 +208,12 @@ mod tests {
             fs::write(&path, &text).unwrap();
         }
         let log = logs.open(EngineLog::Postgres).unwrap().unwrap();
-        let told = log.stretches().iter().map(|part| {
+        let reported = log.stretches().iter().map(|part| {
             let all = log.read(part, part.from, None).unwrap();
             (part.hour_ms.unwrap() / hour_ms, all.text)
         });
         let expected = [(500_000, "a\nb\n".to_owned()), (500_001, "c\n".to_owned())];
-        assert_eq!(told.collect::<Vec<_>>(), expected);
+        assert_eq!(reported.collect::<Vec<_>>(), expected);
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub(super) fn from(log: &File, at: u64, to: u64, lines_max: Option<usize>) -> io
     let end = match nth {
         Some(end) => end,
         None if is_all => bytes.len(),
-        None => memchr::memrchr(b'\n', &bytes).map_or_else(|| whole_chars(&bytes), |at| at + 1),
+        None => memchr::memrchr(b'\n', &bytes).map_or_else(|| complete_chars(&bytes), |at| at + 1),
     };
     Ok(Portion {
         text: String::from_utf8_lossy(&bytes[..end]).into_owned(),
@@ -81,7 +81,7 @@ fn read(log: &File, at: u64, to: u64) -> io::Result<Vec<u8>> {
 }
 
 /// Where to cut a line that exceeds the read limit: before its last character, which may not be whole.
-fn whole_chars(bytes: &[u8]) -> usize {
+fn complete_chars(bytes: &[u8]) -> usize {
     let is_start = |at: &usize| bytes[*at] & 0b1100_0000 != 0b1000_0000;
     let near = bytes.len().saturating_sub(CHAR_BYTES_MAX)..bytes.len();
     near.rev().find(is_start).unwrap_or(bytes.len())

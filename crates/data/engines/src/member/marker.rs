@@ -66,7 +66,7 @@ impl MemberMarker {
             checksum: self.checksum(),
         };
         let text = serde_json::to_vec_pretty(&envelope).map_err(|e| failed()(e.into()))?;
-        durable::write_whole(&paths.marker(), &text, 0o600, account).map_err(failed())
+        durable::write_atomically(&paths.marker(), &text, 0o600, account).map_err(failed())
     }
 
     /// Reads `member.json`, which identifies the member's folder; `None` if it is missing.

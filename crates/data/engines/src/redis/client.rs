@@ -137,8 +137,8 @@ impl RedisClient {
     /// [`EngineError::Redis`]: its outcome is unknown when the connection broke.
     pub async fn ask<T: FromRedisValue>(&self, words: &[&str]) -> Result<T, EngineError> {
         let doing = words.first().copied().unwrap_or_default().to_owned();
-        let asked = self.try_ask(&command(words)).await;
-        asked.map_err(EngineError::redis(doing))
+        let reply = self.try_ask(&command(words)).await;
+        reply.map_err(EngineError::redis(doing))
     }
 
     /// Pipelines commands and reads all replies. Fails if any command fails.
@@ -158,11 +158,11 @@ impl RedisClient {
         if pipeline.is_empty() {
             return Ok(Vec::new());
         }
-        let asked = async {
+        let request = async {
             let mut connection = self.connection().await?;
             pipeline.query_async(&mut connection).await
         };
-        let answer: Result<Vec<T>, RedisError> = asked.await;
+        let answer: Result<Vec<T>, RedisError> = request.await;
         self.forget_broken(&answer).await;
         answer.map_err(EngineError::redis(doing))
     }
@@ -186,12 +186,12 @@ impl RedisClient {
         doing: &str,
         within: Duration,
     ) -> Result<(), EngineError> {
-        let asked = async {
+        let request = async {
             let mut connection = self.connection().await?;
             connection.set_response_timeout(within);
             command.query_async(&mut connection).await
         };
-        let answer: Result<(), RedisError> = asked.await;
+        let answer: Result<(), RedisError> = request.await;
         self.forget_broken(&answer).await;
         answer.map_err(EngineError::redis(doing))
     }

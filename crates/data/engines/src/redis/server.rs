@@ -96,7 +96,7 @@ impl RedisServer {
             stop: Signal::Terminate,
             view: install
                 .place
-                .view(&[&install.program], &paths.folder().shown()),
+                .view(&[&install.program], &paths.folder().visible_folders()),
         });
         Ok(RunningRedis {
             process: process.await?,

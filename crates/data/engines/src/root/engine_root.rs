@@ -55,7 +55,7 @@ impl EngineRoot {
             };
             Ok(File::from(file).metadata()?.is_file())
         };
-        self.told(inside, poll())
+        self.or_default_logged(inside, poll())
     }
 
     /// The sorted names in a folder of the engine's unpacked root file system; empty if the folder is missing.
@@ -74,11 +74,11 @@ impl EngineRoot {
             names.sort();
             Ok(names)
         };
-        self.told(inside, poll())
+        self.or_default_logged(inside, poll())
     }
 
     /// Returns the result's value, or logs the error and returns the default.
-    fn told<T: Default>(&self, inside: &Path, found: io::Result<T>) -> T {
+    fn or_default_logged<T: Default>(&self, inside: &Path, found: io::Result<T>) -> T {
         found.unwrap_or_else(|error| {
             let root = self.folder.display();
             tracing::error!(%error, "{} in the root {root} cannot be inspected", inside.display());
@@ -119,10 +119,10 @@ impl EngineRoot {
     }
 
     /// Describes the mounts of a process that runs in this unpacked root file system, with these host folders bind-mounted.
-    pub(crate) fn view(&self, shown: Vec<PathBuf>) -> MountView {
+    pub(crate) fn view(&self, visible: Vec<PathBuf>) -> MountView {
         MountView {
             root: self.folder.clone(),
-            shown,
+            visible,
             programs: Vec::new(),
             signals_server: false,
             beside: None,
@@ -139,11 +139,11 @@ impl EngineRoot {
     }
 
     /// Builds a command that runs an executable inside this unpacked root file system, to capture its output.
-    pub(crate) fn command(&self, program: &Path, args: &[&str], shown: Vec<PathBuf>) -> Command {
+    pub(crate) fn command(&self, program: &Path, args: &[&str], visible: Vec<PathBuf>) -> Command {
         let args = args.iter().map(OsString::from);
         let command = [program.into()].into_iter().chain(args).collect();
         self.guard
-            .run_inside(&self.account, self.view(shown), command)
+            .run_inside(&self.account, self.view(visible), command)
     }
 
     /// Checks that a server executable in this unpacked root file system can run on this host.

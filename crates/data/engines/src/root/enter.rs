@@ -39,7 +39,7 @@ pub struct MountView {
     /// The folder that becomes the process's root file system; `/` for the host's own.
     pub(crate) root: PathBuf,
     /// Host folders that are bind-mounted at their original paths. Missing ones are skipped.
-    pub(crate) shown: Vec<PathBuf>,
+    pub(crate) visible: Vec<PathBuf>,
     /// The host's executables that must be runnable in the process's mount namespace.
     pub(crate) programs: Vec<PathBuf>,
     /// Whether the sandboxed process must be able to signal a database server that runs under another supervisor process.
@@ -116,10 +116,10 @@ pub(crate) fn enter(
         .chain(account)
         .collect();
     accounts::write(&image, &made, &ids)?;
-    let shown = all_shown(view, &made, sandbox)?;
+    let visible = bind_mounts(view, &made, sandbox)?;
     match sandbox.filter(|_| view.is_of_host()) {
-        Some(sandbox) => lay_host(base, &shown, sandbox)?,
-        None => lay_root(base, &image, shown)?,
+        Some(sandbox) => lay_host(base, &visible, sandbox)?,
+        None => lay_root(base, &image, visible)?,
     }
     let shared = sandbox.into_iter().flat_map(|sandbox| &sandbox.shared);
     for path in shared.chain(view.beside.as_ref().map(|beside| &beside.at)) {
@@ -136,49 +136,49 @@ pub(crate) fn enter(
     Ok(chdir("/")?)
 }
 
-fn lay_host(base: &Path, shown: &[BindMount], sandbox: &Sandbox) -> io::Result<()> {
+fn lay_host(base: &Path, visible: &[BindMount], sandbox: &Sandbox) -> io::Result<()> {
     let image = &base.join(MADE).join("empty");
     make_place(image, true)?;
-    Skeleton { base, image }.build(shown)?;
+    Skeleton { base, image }.build(visible)?;
     host_parts::show(base, &sandbox.programs)
 }
 
-fn lay_root(base: &Path, image: &Path, mut shown: Vec<BindMount>) -> io::Result<()> {
+fn lay_root(base: &Path, image: &Path, mut visible: Vec<BindMount>) -> io::Result<()> {
     let names = NAMES.iter().map(Path::new).filter(|path| path.is_file());
-    shown.extend(names.map(|path| BindMount {
+    visible.extend(names.map(|path| BindMount {
         is_folder: false,
         ..BindMount::folder(path)
     }));
     let zones = time_zones::complete(image, &base.join(MADE), &Path::new(HOST).join(MADE))?;
-    shown.extend(zones.clone());
-    Skeleton { base, image }.build(&shown)?;
+    visible.extend(zones.clone());
+    Skeleton { base, image }.build(&visible)?;
     zones.map_or(Ok(()), |zones| make_read_only(&base.join(zones.at)))
 }
 
-fn all_shown(
+fn bind_mounts(
     view: &MountView,
     made: &Path,
     sandbox: Option<&Sandbox>,
 ) -> io::Result<Vec<BindMount>> {
     let folders = match sandbox {
         Some(sandbox) => [&sandbox.own[..], &sandbox.shared].concat(),
-        None => [&view.shown[..], &SCRATCH.map(PathBuf::from)].concat(),
+        None => [&view.visible[..], &SCRATCH.map(PathBuf::from)].concat(),
     };
     let folders = ALWAYS
         .iter()
         .map(Path::new)
         .chain(folders.iter().map(PathBuf::as_path));
-    let mut shown: Vec<BindMount> = folders
+    let mut visible: Vec<BindMount> = folders
         .filter(|path| path.is_dir())
         .map(BindMount::folder)
         .collect();
-    shown.extend(["passwd", "group"].map(|name| BindMount {
+    visible.extend(["passwd", "group"].map(|name| BindMount {
         at: Path::new("etc").join(name),
         source: made.join(name),
         is_folder: false,
     }));
     if sandbox.is_some() {
-        shown.extend(host_parts::scratch(made)?);
+        visible.extend(host_parts::scratch(made)?);
     }
     if let Some(beside) = &view.beside {
         let mut source = beside.root.clone();
@@ -187,12 +187,12 @@ fn all_shown(
             make_place(&source, true)?;
             host_parts::show(&source, &sandbox.programs)?;
         }
-        shown.push(BindMount {
+        visible.push(BindMount {
             source,
             ..BindMount::folder(&beside.at)
         });
     }
-    Ok(shown)
+    Ok(visible)
 }
 
 /// Enters a new mount namespace. A non-root process gets the privilege to mount from a user namespace that maps only its own uid.

@@ -81,11 +81,11 @@ impl Place {
     }
 
     /// A command that runs a program to capture its output, with these host folders visible.
-    pub fn command(&self, program: &Path, args: &[&str], shown: &[&Path]) -> Command {
+    pub fn command(&self, program: &Path, args: &[&str], visible: &[&Path]) -> Command {
         match &self.0 {
             Some(root) => {
-                let shown = shown.iter().map(|path| path.to_path_buf());
-                root.command(program, args, shown.collect())
+                let visible = visible.iter().map(|path| path.to_path_buf());
+                root.command(program, args, visible.collect())
             }
             None => {
                 let mut command = Command::new(program);
@@ -96,13 +96,13 @@ impl Place {
     }
 
     /// Describes the mounts with which these executables run, with these host folders visible.
-    pub fn view(&self, programs: &[&Path], shown: &[&Path]) -> MountView {
+    pub fn view(&self, programs: &[&Path], visible: &[&Path]) -> MountView {
         let owned = |paths: &[&Path]| paths.iter().map(|path| path.to_path_buf()).collect();
         match &self.0 {
-            Some(root) => root.view(owned(shown)),
+            Some(root) => root.view(owned(visible)),
             None => MountView {
                 root: PathBuf::from(HOST),
-                shown: owned(shown),
+                visible: owned(visible),
                 programs: owned(programs),
                 signals_server: false,
                 beside: None,

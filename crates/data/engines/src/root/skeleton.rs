@@ -35,7 +35,7 @@ impl BindMount {
 
     /// Whether the mount `other` already contains this mount's path.
     fn is_within(&self, other: &BindMount) -> bool {
-        let is_same = |shown: &BindMount| shown.source == Path::new("/").join(&shown.at);
+        let is_same = |mounts: &BindMount| mounts.source == Path::new("/").join(&mounts.at);
         self.at != other.at && self.at.starts_with(&other.at) && is_same(self) && is_same(other)
     }
 }
@@ -50,10 +50,10 @@ pub(super) struct Skeleton<'a> {
 
 impl Skeleton<'_> {
     /// Mounts the container image, then the host paths.
-    pub(super) fn build(&self, shown: &[BindMount]) -> io::Result<()> {
-        let mut needed: Vec<&BindMount> = shown
+    pub(super) fn build(&self, mounts: &[BindMount]) -> io::Result<()> {
+        let mut needed: Vec<&BindMount> = mounts
             .iter()
-            .filter(|one| !shown.iter().any(|other| one.is_within(other)))
+            .filter(|one| !mounts.iter().any(|other| one.is_within(other)))
             .collect();
         needed.sort_by(|a, b| a.at.cmp(&b.at));
         needed.dedup();
@@ -70,13 +70,13 @@ impl Skeleton<'_> {
 
     /// Mounts the entries of one folder of the container image into the new root file system. Recreates in tmpfs the subfolders
     /// that lack a needed mount point.
-    fn lay(&self, folder: &Path, shown: &[&BindMount]) -> io::Result<()> {
+    fn lay(&self, folder: &Path, mounts: &[&BindMount]) -> io::Result<()> {
         let listed = fs::read_dir(self.image.join(folder)).map_err(during("read", folder))?;
         for entry in listed {
             let entry = entry?;
             let at = folder.join(entry.file_name());
             let kind = entry.file_type()?;
-            let below: Vec<&BindMount> = shown
+            let below: Vec<&BindMount> = mounts
                 .iter()
                 .copied()
                 .filter(|one| one.at.starts_with(&at))

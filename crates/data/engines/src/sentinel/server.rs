@@ -105,11 +105,10 @@ impl SentinelServer {
             lease: None,
             listen: config.listen,
             stop: Signal::Terminate,
-            view: self
-                .host
-                .install
-                .place
-                .view(&[&self.host.install.program], &paths.folder().shown()),
+            view: self.host.install.place.view(
+                &[&self.host.install.program],
+                &paths.folder().visible_folders(),
+            ),
         })
         .await?;
         let running = RunningSentinel {

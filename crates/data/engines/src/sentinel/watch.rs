@@ -58,7 +58,7 @@ pub struct WatchedMaster {
 impl WatchedMaster {
     /// A primary of which only the name, address and epoch are known.
     #[must_use]
-    pub fn told(name: &str, address: SocketAddr, config_epoch: u64) -> WatchedMaster {
+    pub fn at_epoch(name: &str, address: SocketAddr, config_epoch: u64) -> WatchedMaster {
         WatchedMaster {
             name: name.to_owned(),
             address,

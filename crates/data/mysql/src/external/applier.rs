@@ -64,8 +64,8 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
         if let Some(ended) = ended {
             // Treat a panic as a damaged binlog: the MySQL client library panics at some truncated events.
             let Err(halt) = ended.await.unwrap_or_else(|e| Err(Halt::damaged(e)));
-            if let Some(tell) = halted(&halt, last.turn) {
-                briefly(server.run(DOING, &tell)).await?;
+            if let Some(report) = halted(&halt, last.turn) {
+                briefly(server.run(DOING, &report)).await?;
             }
         }
     }

@@ -64,10 +64,10 @@ async fn ask(
         .max_allowed_packet(Some(EVENT_BYTES_MAX))
         .ssl_opts(own_tls.or(order.tls.then_some(tls)));
     let mut source = Conn::new(options).await.map_err(Halt::of_source)?;
-    let told = source
+    let reported = source
         .query_first("SELECT VERSION(), @@GLOBAL.server_id")
         .await;
-    let (version, id): (String, u32) = told.map_err(Halt::of_source)?.unwrap_or_default();
+    let (version, id): (String, u32) = reported.map_err(Halt::of_source)?.unwrap_or_default();
     if id == follower {
         return Err(Halt::fatal("The source is this server itself"));
     }

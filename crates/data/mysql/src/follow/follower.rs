@@ -62,7 +62,7 @@ pub struct FollowState {
     /// Whole seconds since the last applied event was logged; none when that is unknown.
     pub seconds: Option<u64>,
     /// The error that stops replication, if any.
-    pub trouble: Option<Trouble>,
+    pub trouble: Option<FollowerError>,
 }
 
 impl FollowState {
@@ -90,7 +90,7 @@ impl FollowState {
 
 /// A replication error, with the server's error code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Trouble {
+pub enum FollowerError {
     /// The receiver failed: the source refuses the connection, or lacks the requested binlog.
     Receiving(u32),
     /// The applier failed on a received event.
@@ -131,7 +131,7 @@ pub async fn keep_applying(server: &RunningMysql) -> Result<Option<FollowState>,
     let Some(mut state) = follow_state(server).await? else {
         return Ok(None);
     };
-    if matches!(state.trouble, Some(Trouble::Applying(_)))
+    if matches!(state.trouble, Some(FollowerError::Applying(_)))
         && pass_cascade(server, mysql::START_APPLIER).await?
     {
         state.trouble = None;

@@ -6,7 +6,7 @@ use std::path::Path;
 use mysql_async::Row;
 use quorate_engines::{EngineError, blocking};
 
-use super::follower::{APPLYING, FollowState, Source, Trouble, text};
+use super::follower::{APPLYING, FollowState, FollowerError, Source, text};
 use crate::admin::literal;
 use crate::binlog::{LogReader, ONE_SEQUENCE, listed};
 use crate::gtid_set::GtidSet;
@@ -133,7 +133,7 @@ pub(super) async fn follow_state(
         let errno = status.number(column).filter(|errno| *errno != 0);
         errno.and_then(|errno| u32::try_from(errno).ok())
     };
-    let receiving = errno("Last_IO_Errno").map(Trouble::Receiving);
+    let receiving = errno("Last_IO_Errno").map(FollowerError::Receiving);
     Ok(Some(FollowState {
         streaming: status.get("Slave_IO_Running") == "Yes"
             && status.get("Slave_SQL_Running") == "Yes",
@@ -142,7 +142,9 @@ pub(super) async fn follow_state(
             && errno("Last_SQL_Errno").is_none(),
         caught_up: status.get("Gtid_IO_Pos") == applied(server).await?,
         seconds: status.number("Seconds_Behind_Master"),
-        trouble: errno("Last_SQL_Errno").map(Trouble::Applying).or(receiving),
+        trouble: errno("Last_SQL_Errno")
+            .map(FollowerError::Applying)
+            .or(receiving),
     }))
 }
 
@@ -176,8 +178,8 @@ struct Positions {
 }
 
 async fn positions(server: &RunningMysql) -> Result<Positions, EngineError> {
-    let asked = "SELECT @@GLOBAL.gtid_slave_pos, @@GLOBAL.gtid_binlog_pos";
-    let rows = server.ask("query the follower's status", asked).await?;
+    let query = "SELECT @@GLOBAL.gtid_slave_pos, @@GLOBAL.gtid_binlog_pos";
+    let rows = server.ask("query the follower's status", query).await?;
     let of = |variable: &str| text(&rows, variable).as_deref().and_then(sequence);
     Ok(Positions {
         logged: of("@@GLOBAL.gtid_binlog_pos"),
@@ -187,8 +189,8 @@ async fn positions(server: &RunningMysql) -> Result<Positions, EngineError> {
 
 /// How far a follower has applied what it received.
 async fn applied(server: &RunningMysql) -> Result<String, EngineError> {
-    let asked = "SELECT @@GLOBAL.gtid_slave_pos";
-    let applied = server.ask("query the follower's status", asked).await?;
+    let query = "SELECT @@GLOBAL.gtid_slave_pos";
+    let applied = server.ask("query the follower's status", query).await?;
     Ok(text(&applied, "@@GLOBAL.gtid_slave_pos").unwrap_or_default())
 }
 

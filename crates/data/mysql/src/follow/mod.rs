@@ -7,8 +7,8 @@ mod mysql;
 
 pub(crate) use cascades::pass_cascade;
 pub use follower::{
-    FollowState, Source, Trouble, apply_received, apply_rest, follow, follow_state, keep_applying,
-    resume_receiving, stand_alone,
+    FollowState, FollowerError, Source, apply_received, apply_rest, follow, follow_state,
+    keep_applying, resume_receiving, stand_alone,
 };
 pub(crate) use follower::{set_delay, text};
 pub(crate) use mariadb::sequence;

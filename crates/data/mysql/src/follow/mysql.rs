@@ -11,7 +11,7 @@ use mysql_async::{ClientIdentity, Conn, OptsBuilder, Row, SslOpts};
 use quorate_engines::{EngineError, TlsFiles, millis};
 
 use super::cascades::pass_cascade;
-use super::follower::{APPLYING, FollowState, Source, Trouble, text};
+use super::follower::{APPLYING, FollowState, FollowerError, Source, text};
 use crate::REPLICATION_USER;
 use crate::admin::literal;
 use crate::error::mysql_error;
@@ -155,7 +155,7 @@ pub(super) async fn follow_state(
             is_stopped: false,
             caught_up: false,
             seconds: None,
-            trouble: Some(Trouble::Receiving(NOT_THERE)),
+            trouble: Some(FollowerError::Receiving(NOT_THERE)),
         }));
     }
     let Some(status) = ReplicaStatus::read(server).await? else {
@@ -163,9 +163,9 @@ pub(super) async fn follow_state(
     };
     let receiving = status.errno("Last_IO_Errno").map(|errno| {
         let is_missing = errno == NOT_THERE_EITHER;
-        Trouble::Receiving(if is_missing { NOT_THERE } else { errno })
+        FollowerError::Receiving(if is_missing { NOT_THERE } else { errno })
     });
-    let applying = status.errno("Last_SQL_Errno").map(Trouble::Applying);
+    let applying = status.errno("Last_SQL_Errno").map(FollowerError::Applying);
     Ok(Some(FollowState {
         streaming: status.get("Replica_IO_Running") == "Yes"
             && status.get("Replica_SQL_Running") == "Yes",

@@ -171,7 +171,7 @@ impl LogMirror {
     }
 
     /// Records that the standby's copy of the primary's binlog is complete up to these file sizes.
-    pub fn note_whole(&mut self, primary: Vec<LogSize>) {
+    pub fn note_complete(&mut self, primary: Vec<LogSize>) {
         self.whole = primary;
     }
 }

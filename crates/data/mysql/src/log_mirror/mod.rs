@@ -9,4 +9,4 @@ mod takeover;
 mod tests;
 
 pub use files::{LogMirror, LogRange, LogSize};
-pub use takeover::WholeMirror;
+pub use takeover::CompleteMirror;

@@ -23,7 +23,7 @@ const STOP_MAX: Duration = Duration::from_secs(30);
 
 /// A mirror of the primary's binlog that has exactly the transactions that the standby has applied.
 #[derive(Debug)]
-pub struct WholeMirror {
+pub struct CompleteMirror {
     folder: PathBuf,
     files: Vec<String>,
 }
@@ -33,14 +33,14 @@ impl LogMirror {
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`]; [`EngineError::Io`], also when the relay log does not continue the mirror.
-    pub async fn complete(self, server: &RunningMysql) -> Result<WholeMirror, EngineError> {
+    pub async fn complete(self, server: &RunningMysql) -> Result<CompleteMirror, EngineError> {
         let data = server.paths().data();
         let applied = transactions_of(server).await?;
         let completed = blocking(move || self.end_at(&applied, &data)).await;
         completed.map_err(EngineError::io(DOING))
     }
 
-    pub(super) fn end_at(mut self, applied: &GtidSet, data: &Path) -> io::Result<WholeMirror> {
+    pub(super) fn end_at(mut self, applied: &GtidSet, data: &Path) -> io::Result<CompleteMirror> {
         let (last, mut has) = loop {
             let last = self.whole.last();
             let last = last.ok_or_else(|| io::Error::other("it was not mirrored yet"))?;
@@ -66,7 +66,7 @@ impl LogMirror {
             append_received((&last.name, &file), data, has, applied)?;
         }
         file.sync_all()?;
-        Ok(WholeMirror {
+        Ok(CompleteMirror {
             files: self.whole.into_iter().map(|file| file.name).collect(),
             folder: self.folder,
         })
@@ -132,7 +132,7 @@ fn append_received(
     has.covers(applied).then_some(()).ok_or_else(apart)
 }
 
-impl WholeMirror {
+impl CompleteMirror {
     /// Stops a server that no longer replicates, and replaces its binlog with the mirror. The server keeps the list of its files
     /// in memory, so that cannot be done while it runs.
     ///
@@ -162,7 +162,7 @@ impl WholeMirror {
             return Err(io::Error::other("the server needs its own log to recover"));
         }
         let index = data.join("binlog.index");
-        durable::write_whole(&index, b"", 0o600, account)?;
+        durable::write_atomically(&index, b"", 0o600, account)?;
         for name in own {
             fs::rename(data.join(&name), self.folder.join(format!("own-{name}")))?;
         }
@@ -173,6 +173,6 @@ impl WholeMirror {
             list.extend(["./", name, "\n"]);
         }
         durable::sync_parent(&index)?;
-        durable::write_whole(&index, list.as_bytes(), 0o600, account)
+        durable::write_atomically(&index, list.as_bytes(), 0o600, account)
     }
 }

@@ -66,7 +66,7 @@ async fn pull(mirror: &mut LogMirror, files: &[(&str, &[u8])]) {
         let part = bytes[usize::try_from(range.at).unwrap()..].to_vec();
         mirror.add(range, part).await.unwrap();
     }
-    mirror.note_whole(sizes);
+    mirror.note_complete(sizes);
 }
 
 /// Promotes a standby that has received the relay log `relayed`, and applied it up to transaction `applied`. Returns its binlog

@@ -22,7 +22,7 @@ async fn mariadb_shows_a_changed_row_in_a_whole_run_and_in_one_turn_of_a_rotatio
     let unchanged = running.compare(&whole).await.unwrap();
     let expected = Comparison {
         equal: 3,
-        is_whole: true,
+        is_complete: true,
         ..Comparison::default()
     };
     assert_eq!(unchanged, expected);

@@ -94,7 +94,7 @@ async fn drivers_of_auroras_learn_who_writes() {
         replica_lag_in_milliseconds from information_schema.replica_host_status
         where time_to_sec(timediff(now(), last_update_timestamp)) <= 300 order by server_id";
     assert_eq!(sql(members), "other\t0\t0\t900000\nwriter\t1\t0\t0");
-    running.tell_members("third x,writer abc 17").await.unwrap();
+    running.set_members("third x,writer abc 17").await.unwrap();
     assert_eq!(sql(members), "third\t1\t0\t0\nwriter\t0\t0\t17");
     let own = "select @@aurora_server_id, @@aurora_version, aurora_version(), @@innodb_read_only";
     assert_eq!(sql(own), "writer\t10.11\t10.11\t0");
@@ -105,7 +105,7 @@ async fn drivers_of_auroras_learn_who_writes() {
     );
     let refused = member.sql(&bed, "secret99", "set global aurora_members = 'x y'");
     assert!(!refused.status.success());
-    running.tell_members("").await.unwrap();
+    running.set_members("").await.unwrap();
     assert_eq!(sql(members), "");
     running.process().kill().await;
 }

@@ -160,14 +160,14 @@ async fn whoever_cancels_a_commit_that_waits_has_nobody_told_of_it() {
         wait(until(&pair.writing, |state| state.alone > 0));
         let reading = scope.spawn(|| pair.rows(&pair.first));
         std::thread::sleep(Duration::from_millis(300));
-        let told = [&cancelled, &beside].map(|client| client.is_finished());
-        let told = (told, reading.is_finished());
+        let reported = [&cancelled, &beside].map(|client| client.is_finished());
+        let reported = (reported, reading.is_finished());
         send(&pair.following, Signal::SIGCONT);
         wait(commit_once(&pair.writing)).unwrap();
         said(&cancelled.join().unwrap());
         said(&beside.join().unwrap());
         reading.join().unwrap();
-        assert_eq!(told, ([false, false], false));
+        assert_eq!(reported, ([false, false], false));
     });
     said(&pair.write(4));
     assert_eq!(pair.rows(&pair.first), "1,2,3,4");

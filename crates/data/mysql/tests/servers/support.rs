@@ -55,7 +55,7 @@ pub(crate) fn member(bed: &Bed, name: &str, role: MysqlRole) -> Member {
                 version: String::from("10.11"),
                 members: format!("{name} abc,other def"),
             }),
-            token_desk: None,
+            token_server: None,
         },
         host,
         paths,

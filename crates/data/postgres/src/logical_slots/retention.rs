@@ -101,7 +101,7 @@ async fn fetch(
         let file = folder.join(name);
         let account = account.clone();
         let written = tokio::task::spawn_blocking(move || {
-            durable::write_whole(&file, &bytes, 0o600, &account)
+            durable::write_atomically(&file, &bytes, 0o600, &account)
         });
         written
             .await

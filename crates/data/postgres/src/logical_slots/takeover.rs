@@ -167,7 +167,7 @@ async fn restore(
         let file = snapshots(paths).join(&snapshot.name);
         hex::decode(&snapshot.hex)
             .map_err(io::Error::other)
-            .and_then(|bytes| durable::write_whole(&file, &bytes, 0o600, &server.account))
+            .and_then(|bytes| durable::write_atomically(&file, &bytes, 0o600, &server.account))
             .map_err(EngineError::io("write the slot's snapshot"))?;
     }
     let command = format!(

@@ -29,17 +29,17 @@ pub(super) struct OldPrograms {
 }
 
 impl OldPrograms {
-    /// Makes the programs of `old` runnable beside those of `new`, with wrapper scripts in the folder `place` if needed. `shown`
+    /// Makes the programs of `old` runnable beside those of `new`, with wrapper scripts in the folder `place` if needed. `visible`
     /// are the host folders that both see.
     pub(super) fn provide(
         old: &PostgresInstall,
         new: &PostgresInstall,
         place: &Path,
         account: &EngineAccount,
-        shown: &[&Path],
+        visible: &[&Path],
     ) -> Result<OldPrograms, EngineError> {
         let earlier = place.join("earlier");
-        let view = new.view(shown).with(old.view(&[]), &earlier);
+        let view = new.view(visible).with(old.view(&[]), &earlier);
         if old.place() == new.place() {
             return Ok(OldPrograms {
                 bin: old.bin().to_path_buf(),
@@ -128,7 +128,7 @@ fn quoted(text: &str) -> String {
 }
 
 fn write_program(path: &Path, bytes: &[u8], account: &EngineAccount) -> io::Result<()> {
-    durable::write_whole(path, bytes, 0o500, account)
+    durable::write_atomically(path, bytes, 0o500, account)
 }
 
 /// Reads a program's dynamic loader from its `PT_INTERP` segment. Only 64-bit little-endian ELF is supported.

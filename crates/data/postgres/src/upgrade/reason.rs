@@ -25,7 +25,7 @@ pub(super) fn refusal(said: &str, read: impl Fn(&Path) -> Option<String>) -> Str
     if let Some(log) = logs.find_map(&read) {
         return last_error(&log);
     }
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     for line in &lines[failed + 1..] {
         let file = Path::new(line);
         let details = file.is_absolute().then(|| read(file)).flatten();
@@ -37,12 +37,12 @@ pub(super) fn refusal(said: &str, read: impl Fn(&Path) -> Option<String>) -> Str
                 || *line == "Failure, exiting" => {}
             Some(details) => {
                 let details = details.lines().take(FILE_LINES_MAX);
-                told.extend(details.map(|line| line.trim().to_owned()));
+                reported.extend(details.map(|line| line.trim().to_owned()));
             }
-            None => told.push((*line).to_owned()),
+            None => reported.push((*line).to_owned()),
         }
     }
-    told.join(" ")
+    reported.join(" ")
 }
 
 /// The last error in a log, or its last lines if it has no error.
@@ -73,9 +73,12 @@ mod tests {
         let said = "Checking cluster versions                    ok\n\
                     Checking for prepared transactions           fatal\n\n\
                     The source cluster contains prepared transactions\nFailure, exiting\n";
-        let told = refusal(said, |_| None);
-        assert_eq!(told, "The source cluster contains prepared transactions");
-        assert_eq!(refusal(&said.replace("fatal", ""), |_| None), told);
+        let reported = refusal(said, |_| None);
+        assert_eq!(
+            reported,
+            "The source cluster contains prepared transactions"
+        );
+        assert_eq!(refusal(&said.replace("fatal", ""), |_| None), reported);
         assert_eq!(refusal(" no space\n", |_| None), "no space");
     }
 
@@ -85,9 +88,9 @@ mod tests {
                     Consult the last few lines of \"/x/pg_upgrade_dump_5.log\" for\n\
                     the probable cause of the failure.\nFailure, exiting";
         let log = "pg_restore: creating VIEW\npg_restore: error: ERROR:  column s.old does not exist\nLINE 9\n";
-        let told = refusal(said, |_| Some(log.to_owned()));
+        let reported = refusal(said, |_| Some(log.to_owned()));
         assert_eq!(
-            told,
+            reported,
             "pg_restore: error: ERROR:  column s.old does not exist"
         );
         assert_eq!(last_error("one\ntwo\n"), "one two");
@@ -102,10 +105,10 @@ mod tests {
             path.ends_with("tables_using_reg.txt")
                 .then(|| file.to_owned())
         };
-        let told = refusal(said, read);
+        let reported = refusal(said, read);
         assert!(
-            told.ends_with("in the file: In database: app public.t.col 3 4 5"),
-            "{told}"
+            reported.ends_with("in the file: In database: app public.t.col 3 4 5"),
+            "{reported}"
         );
     }
 }

@@ -160,12 +160,12 @@ impl PostgresUpgrade {
     ) -> Result<(), EngineError> {
         let paths = &self.paths;
         let place = &self.place;
-        let [folder, socket] = paths.folder().shown();
-        let shown = [folder, socket, place.socket(), &self.new.modules];
+        let [folder, socket] = paths.folder().visible_folders();
+        let visible = [folder, socket, place.socket(), &self.new.modules];
         let old = &self.old.install;
         let new = &self.new.install;
         let account = &self.new.account;
-        let mut programs = OldPrograms::provide(old, new, place.root(), account, &shown)?;
+        let mut programs = OldPrograms::provide(old, new, place.root(), account, &visible)?;
         // Let the sandboxed tool signal the running server. PostgreSQL considers a server dead if it cannot signal it, and would
         // start a second one on its data.
         programs.view.signals_server = locked != paths;

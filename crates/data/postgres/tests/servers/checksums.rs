@@ -17,7 +17,10 @@ async fn postgres_shows_a_changed_row_in_a_whole_run_and_in_one_turn_of_a_rotati
     let whole = running.checksums(None, in_an_hour()).await.unwrap();
     let runs = rotation(async |from| running.checksums(from, Instant::now()).await.unwrap()).await;
     let unchanged = running.compare(&whole).await.unwrap();
-    assert!(unchanged.is_whole && unchanged.equal >= 2, "{unchanged:?}");
+    assert!(
+        unchanged.is_complete && unchanged.equal >= 2,
+        "{unchanged:?}"
+    );
     assert_eq!((unchanged.different.len(), unchanged.left_out), (0, 0));
 
     sql(r#"UPDATE large SET r = '' WHERE n IN (1, 30000); UPDATE "o'dd"" r" SET r = NULL"#);
@@ -32,5 +35,5 @@ async fn postgres_shows_a_changed_row_in_a_whole_run_and_in_one_turn_of_a_rotati
         turns.push(running.compare(run).await.unwrap());
     }
     assert_eq!(different(&turns), [odd, large, large]);
-    assert!(turns.iter().all(|turn| !turn.is_whole));
+    assert!(turns.iter().all(|turn| !turn.is_complete));
 }

@@ -125,11 +125,11 @@ async fn what_rds_lets_its_master_user_do_goes_through_and_no_more() {
     for sql in FORBIDDEN {
         refused(&member, &ca, sql);
     }
-    let told = stdout(&member.psql(&ca, "SHOW rds.extensions"));
-    assert!(told.contains("postgres_fdw") && !told.contains("file_fdw"));
+    let reported = stdout(&member.psql(&ca, "SHOW rds.extensions"));
+    assert!(reported.contains("postgres_fdw") && !reported.contains("file_fdw"));
     // At least one of these extensions is surely not installed on the test host.
     for (name, package) in [("rdkit", "rdkit"), ("tds_fdw", "tds-fdw")] {
-        if !told.contains(name) {
+        if !reported.contains(name) {
             let said = refused(&member, &ca, &format!("CREATE EXTENSION {name}"));
             assert!(said.contains(&format!("-{package}")), "{said}");
         }

@@ -17,7 +17,7 @@ use super::variables::Variables;
 use crate::failure::{Failure, Result};
 use crate::fields::{Fields, text};
 use crate::peer::{MESSAGE_BYTES_MAX, Peer};
-use crate::pool::{Login, Standing};
+use crate::pool::{Login, ServerStatus};
 use crate::registry::Client;
 use crate::shared::{LOGIN_WITHIN, Server, Shared};
 
@@ -149,7 +149,7 @@ impl Session<'_> {
             tokio::select! {
                 biased;
                 _ = held.lease.connection().peer.fill() => self.lose(),
-                () = server.falls_to(if is_busy { Standing::Gone } else { Standing::Draining }), if !is_free => self.lose(),
+                () = server.falls_to(if is_busy { ServerStatus::Gone } else { ServerStatus::Draining }), if !is_free => self.lose(),
                 read = self.peer.idle(idle_max) => read?,
                 () = pool.wanted.notified(), if yields => {}
                 () = sleep(LINGER), if is_free => self.release().await,
@@ -174,7 +174,7 @@ impl Session<'_> {
         let saved = tokio::select! {
             biased;
             saved = self.save_state(&mut held) => saved,
-            () = server.falls_to(Standing::Gone) => Err(Failure::StateLost),
+            () = server.falls_to(ServerStatus::Gone) => Err(Failure::StateLost),
         };
         match saved {
             Ok(()) if held.pin.is_some() => self.held = Some(held),
@@ -235,7 +235,7 @@ impl Session<'_> {
                         Err(failure) if failure.is_server_away() => continue,
                         other => other?,
                     },
-                    () = server.falls_to(Standing::Gone) => continue,
+                    () = server.falls_to(ServerStatus::Gone) => continue,
                 }
             }
             self.client.attach((
@@ -319,7 +319,7 @@ impl Session<'_> {
             (held.is_sent, held.is_answered) = (false, false);
             let outcome = tokio::select! {
                 biased;
-                () = server.falls_to(Standing::Gone) => Err(Failure::StateLost),
+                () = server.falls_to(ServerStatus::Gone) => Err(Failure::StateLost),
                 outcome = held.run(command, self.peer, &mut self.statements, idle_max) => outcome,
             };
             self.status = held.lease.connection().status;

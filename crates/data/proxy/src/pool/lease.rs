@@ -14,7 +14,7 @@ use crate::config::Route;
 
 /// Whether the server of a borrowed connection still takes traffic, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Standing {
+pub(crate) enum ServerStatus {
     Target,
     Retiring,
     Draining,
@@ -30,21 +30,21 @@ pub(crate) struct ServerWatch {
 }
 
 impl ServerWatch {
-    pub(crate) fn standing(&mut self) -> Standing {
+    pub(crate) fn standing(&mut self) -> ServerStatus {
         let route = self.route.borrow_and_update();
         let lists = [
-            (&route.targets, Standing::Target),
-            (&route.draining, Standing::Draining),
-            (&route.retiring, Standing::Retiring),
+            (&route.targets, ServerStatus::Target),
+            (&route.draining, ServerStatus::Draining),
+            (&route.retiring, ServerStatus::Retiring),
         ];
         let found = lists
             .into_iter()
             .find(|(list, _)| route.epoch == self.epoch && list.contains(&self.address));
-        found.map_or(Standing::Gone, |(_, standing)| standing)
+        found.map_or(ServerStatus::Gone, |(_, standing)| standing)
     }
 
     /// Waits until the database server's routing status is `standing` or worse.
-    pub(crate) async fn falls_to(&mut self, standing: Standing) {
+    pub(crate) async fn falls_to(&mut self, standing: ServerStatus) {
         while self.standing() < standing && self.route.changed().await.is_ok() {}
     }
 }
@@ -164,7 +164,7 @@ impl<C: Pooled> Drop for Lease<C> {
         state.usage.pinned -= usize::from(self.is_pinned);
         let stays = self.is_reusable
             && self.number > state.stale_up_to
-            && self.server.standing() == Standing::Target
+            && self.server.standing() == ServerStatus::Target
             && state.open_to(server) < state.limit();
         match self.connection.take().filter(|_| stays) {
             Some(connection) => state.idle.push(Idle {

@@ -8,7 +8,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use lease::{Lease, Standing};
+pub(crate) use lease::{Lease, ServerStatus};
 pub(crate) use lend::Pool;
 pub use state::Usage;
 pub(crate) use state::{Login, Pooled};

@@ -15,7 +15,7 @@ use super::message::{peek, put, put_error};
 use super::session::{Attached, Phase, Progress, Session, next_request};
 use crate::failure::{Failure, Result};
 use crate::peer::{BACKLOG_BYTES, MESSAGE_BYTES_MAX, Peer};
-use crate::pool::{Lease, Login, Standing};
+use crate::pool::{Lease, Login, ServerStatus};
 use crate::registry::Client;
 use crate::shared::{LOGIN_WITHIN, Shared};
 
@@ -172,10 +172,10 @@ async fn run(
     loop {
         let standing = server.standing();
         let connection = lease.connection();
-        if standing == Standing::Gone {
+        if standing == ServerStatus::Gone {
             return Ok(Phase::Running);
         }
-        let is_leaving = standing != Standing::Target;
+        let is_leaving = standing != ServerStatus::Target;
         let mut attached = Attached {
             session,
             server: &mut connection.state,
@@ -194,10 +194,10 @@ async fn run(
         lease.set_pin(progress.pin());
         let ends = async {
             if phase == Phase::Pinned {
-                server.falls_to(Standing::Draining).await;
+                server.falls_to(ServerStatus::Draining).await;
                 sleep_until(*pin_deadline.get_or_insert_with(|| Instant::now() + PIN_GRACE)).await;
             } else {
-                server.falls_to(Standing::Gone).await;
+                server.falls_to(ServerStatus::Gone).await;
             }
         };
         let awaits_client = phase != Phase::Running || client.buffers.output.len() >= BACKLOG_BYTES;

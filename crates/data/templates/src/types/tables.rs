@@ -62,9 +62,9 @@ pub(super) fn reshape(table: &mut Value) -> Result<()> {
         if !part.is_object() {
             bail!("An index must be an object.");
         }
-        let asked = take(part, "ContributorInsightsSpecification");
-        if is_true(&asked["Enabled"]) {
-            insights.push(json!({ "Id": ["index", part["IndexName"]], "IndexName": part["IndexName"], "Mode": asked["Mode"] }));
+        let requested = take(part, "ContributorInsightsSpecification");
+        if is_true(&requested["Enabled"]) {
+            insights.push(json!({ "Id": ["index", part["IndexName"]], "IndexName": part["IndexName"], "Mode": requested["Mode"] }));
         }
         if is_on_demand && fields(&part[THROUGHPUT]).all(|(_, units)| text(units) == "0") {
             take(part, THROUGHPUT);
@@ -192,13 +192,16 @@ fn capacity(part: &mut Value, resource: &str, kind: &str) -> Vec<Value> {
             &mut on_demand,
             &take(part, &format!("{way}OnDemandThroughputSettings")),
         );
-        let asked = take(part, &format!("{way}ProvisionedThroughputSettings"));
+        let requested = take(part, &format!("{way}ProvisionedThroughputSettings"));
         let units = format!("{way}CapacityUnits");
-        let scaled = &asked[format!("{way}CapacityAutoScalingSettings")];
+        let scaled = &requested[format!("{way}CapacityAutoScalingSettings")];
         set(
             &mut provisioned,
             &units,
-            asked.get(&units).unwrap_or(&scaled["MinCapacity"]).clone(),
+            requested
+                .get(&units)
+                .unwrap_or(&scaled["MinCapacity"])
+                .clone(),
         );
         if !scaled.is_null() {
             scaling.push(json!({

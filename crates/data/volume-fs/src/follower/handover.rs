@@ -298,13 +298,13 @@ impl State {
     /// also after a crash.
     fn orphan_the_rest(&mut self, unit: &mut Unit, former: &State) -> Result<(), FsError> {
         let in_use = pages_in_use(self);
-        let heir = self.add_inode(unit, orphan())?;
+        let successor = self.add_inode(unit, orphan())?;
         for (run, to) in pages_in_use(former)
             .runs()
             .flat_map(|run| in_use.pieces(run))
         {
             if to.is_none() {
-                self.map_run(unit, heir, run.start, run)?;
+                self.map_run(unit, successor, run.start, run)?;
             }
         }
         Ok(())

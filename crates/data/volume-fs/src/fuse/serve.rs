@@ -322,10 +322,10 @@ impl Filesystem for Server {
         let mapped = write_flags.contains(WriteFlags::FUSE_WRITE_CACHE);
         // A small direct write arrives whole: the kernel splits one only at the maximum request size. It sends no sync after a
         // direct write.
-        let is_whole =
+        let is_complete =
             self.direct && data.len() < REQUEST_BYTES_MAX as usize / 2 && !self.fs.has_open_holds();
         let syncs = self.direct && flags.0 & nix::libc::O_DSYNC != 0;
-        let thread = (!mapped && !is_whole).then(|| request.pid());
+        let thread = (!mapped && !is_complete).then(|| request.pid());
         let data = Bytes::copy_from_slice(data);
         let fs = self.fs.clone();
         let write = move || {

@@ -45,7 +45,7 @@ mod tests {
     #[test]
     fn waiting_work_leaves_half_of_the_threads_free() {
         let waiting = Waiting::new(2);
-        let (tell, told) = mpsc::channel();
+        let (sender, receiver) = mpsc::channel();
         let (release, released) = mpsc::channel::<()>();
         let inner = waiting.clone();
         let outer = std::thread::spawn(move || {
@@ -55,8 +55,8 @@ mod tests {
             std::thread::yield_now();
         }
         let here = std::thread::current().id();
-        inner.run(move || tell.send(std::thread::current().id()).unwrap());
-        assert_ne!(told.recv().unwrap(), here);
+        inner.run(move || sender.send(std::thread::current().id()).unwrap());
+        assert_ne!(receiver.recv().unwrap(), here);
         release.send(()).unwrap();
         outer.join().unwrap();
     }

@@ -46,14 +46,14 @@ impl SegmentHost {
     fn take(&self, segment: &SegmentId, to: &AppendTo) -> Result<(Lsn, Position), SegmentError> {
         let cell = self.cell(segment)?;
         let mut state = cell.lock();
-        let mut stored = state.sound()?.append(&to.append)?;
-        stored.state |= state.is_whole_again();
+        let mut stored = state.healthy_core()?.append(&to.append)?;
+        stored.state |= state.is_repaired();
         cell.hand_over(&mut state, &self.store, &stored, &to.append.records)?;
         if state.core.lacks_records() {
             self.lacking.notify_one();
         }
         let vdl = state.core.complete().vdl;
-        state.times.told(vdl, UnixMillis::now());
+        state.times.note_vdl(vdl, UnixMillis::now());
         Ok((state.core.scl(), state.handed))
     }
 
@@ -63,7 +63,7 @@ impl SegmentHost {
     ) -> impl Future<Output = Result<SealAnswer, String>> + Send + 'static {
         let sealed = self.cell(&of.segment).and_then(|cell| {
             let mut state = cell.lock();
-            let (sealed, stored) = state.undamaged()?.seal(of.speaker)?;
+            let (sealed, stored) = state.undamaged()?.seal(of.epochs)?;
             cell.hand_over(&mut state, &self.store, &stored, &[])?;
             Ok((sealed, state.handed))
         });
@@ -81,15 +81,15 @@ impl SegmentHost {
 
     /// Reports a segment's records and state, once they are synced to disk.
     pub(super) async fn survey(self: Arc<Self>, of: SurveyOf) -> Result<SealAnswer, String> {
-        let told = self.cell(&of.segment).and_then(|cell| {
+        let reported = self.cell(&of.segment).and_then(|cell| {
             let mut state = cell.lock();
-            let told = state.undamaged()?.survey(of.membership)?;
-            Ok((told, state.handed))
+            let reported = state.undamaged()?.survey(of.membership)?;
+            Ok((reported, state.handed))
         });
-        Ok(match told {
-            Ok((told, handed)) => {
+        Ok(match reported {
+            Ok((reported, handed)) => {
                 self.store.synced(handed).await.map_err(|e| e.to_string())?;
-                Ok(told)
+                Ok(reported)
             }
             Err(e) => Err(e),
         })
@@ -101,7 +101,7 @@ impl SegmentHost {
     ) -> impl Future<Output = Result<Reached, String>> + Send + 'static {
         let adopted = self.cell(&by.segment).and_then(|cell| {
             let mut state = cell.lock();
-            let stored = state.sound()?.adopt(&by.adopt)?;
+            let stored = state.healthy_core()?.adopt(&by.adopt)?;
             cell.hand_over(&mut state, &self.store, &stored, &[])?;
             if state.core.lacks_records() {
                 self.lacking.notify_one();
@@ -127,7 +127,7 @@ impl SegmentHost {
         };
         {
             let mut state = cell.lock();
-            let core = match state.sound() {
+            let core = match state.healthy_core() {
                 Ok(core) => core,
                 Err(e) => return Ok(Err(e)),
             };
@@ -144,7 +144,7 @@ impl SegmentHost {
             match why {
                 None => {}
                 Some(StoreError::BadPage { page, version, .. }) => {
-                    if let Err(e) = self.mend(&cell, page, version).await {
+                    if let Err(e) = self.repair_page(&cell, page, version).await {
                         return Ok(Err(e));
                     }
                 }

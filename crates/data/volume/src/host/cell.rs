@@ -173,7 +173,7 @@ impl Cell {
 
 impl CellState {
     /// The segment's protocol state machine, or an error if the segment has failed.
-    pub(super) fn sound(&mut self) -> Result<&mut Segment, SegmentError> {
+    pub(super) fn healthy_core(&mut self) -> Result<&mut Segment, SegmentError> {
         match &self.trouble {
             Some(trouble) => Err(SegmentError::Disk(trouble.clone())),
             None => Ok(&mut self.core),
@@ -185,7 +185,7 @@ impl CellState {
         if self.damaged {
             return Err(SegmentError::Disk(String::from(DAMAGED)));
         }
-        self.sound()
+        self.healthy_core()
     }
 
     /// Why the segment does not count towards a recovery's quorum, if so. Catching up from peers alone does not clear damage.
@@ -197,7 +197,7 @@ impl CellState {
 
     /// Marks the segment as verified and undamaged if it has reached the durable point that a writer just announced. True if the
     /// change must be persisted.
-    pub(super) fn is_whole_again(&mut self) -> bool {
+    pub(super) fn is_repaired(&mut self) -> bool {
         let is_filled = self.core.scl() >= self.core.complete().tail;
         self.is_unverified &= !is_filled;
         self.damaged && is_filled && {

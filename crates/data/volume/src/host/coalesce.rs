@@ -142,7 +142,7 @@ impl SegmentHost {
         match done.await.expect("coalescing does not panic") {
             Ok(base) => cell.lock().core.rebase(base),
             Err(StoreError::BadPage { page, version, .. }) => {
-                if let Err(e) = self.mend(cell, page, version).await {
+                if let Err(e) = self.repair_page(cell, page, version).await {
                     tracing::error!(segment = %cell.id, error = %e, "a page cannot be repaired");
                 }
             }
@@ -171,7 +171,7 @@ impl SegmentHost {
                 Ok(Some(page)) => drop(next.insert(cell.id.clone(), page)),
                 Ok(None) => {}
                 Err(StoreError::BadPage { page, version, .. }) => {
-                    if let Err(e) = self.mend(&cell, page, version).await {
+                    if let Err(e) = self.repair_page(&cell, page, version).await {
                         tracing::error!(segment = %cell.id, error = %e, "a page cannot be repaired");
                     }
                 }
@@ -195,7 +195,7 @@ impl SegmentHost {
         match polled.await.expect("scrubbing does not panic") {
             Ok((bad, next)) => {
                 for (page, version) in bad {
-                    if let Err(e) = self.mend(cell, page, version).await {
+                    if let Err(e) = self.repair_page(cell, page, version).await {
                         tracing::error!(segment = %cell.id, error = %e, "a page cannot be repaired");
                     }
                 }

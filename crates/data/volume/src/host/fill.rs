@@ -157,7 +157,7 @@ impl SegmentHost {
     ) -> Result<(), SegmentError> {
         let handed = {
             let mut state = cell.lock();
-            let core = state.sound()?;
+            let core = state.healthy_core()?;
             let stored = Stored {
                 state: true,
                 ..core.pulled(history, [], complete)
@@ -181,7 +181,7 @@ impl SegmentHost {
         let _rebasing = cell.rebasing.lock().await;
         let (base, complete) = {
             let mut state = cell.lock();
-            let core = state.sound()?;
+            let core = state.healthy_core()?;
             (core.base(), core.complete())
         };
         let store = self.store.clone();

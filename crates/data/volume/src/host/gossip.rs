@@ -111,7 +111,9 @@ impl SegmentHost {
         let before = state.core.scl();
         let headers = pulled.records.iter().map(|record| &record.header);
         let history = pulled.history.as_ref();
-        let stored = state.sound()?.pulled(history, headers, pulled.complete);
+        let stored = state
+            .healthy_core()?
+            .pulled(history, headers, pulled.complete);
         cell.hand_over(&mut state, &self.store, &stored, &pulled.records)?;
         Ok(state.core.scl() > before)
     }
@@ -125,9 +127,9 @@ impl SegmentHost {
         let cell = self.cell(&from.segment)?;
         let (history, complete, handed) = {
             let mut state = cell.lock();
-            let core = state.sound()?;
-            let told = (core.history_for(from.pull), core.complete());
-            (told.0, told.1, state.handed)
+            let core = state.healthy_core()?;
+            let reported = (core.history_for(from.pull), core.complete());
+            (reported.0, reported.1, state.handed)
         };
         let store = self.store.clone();
         let segment = cell.id.clone();

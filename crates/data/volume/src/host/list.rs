@@ -27,7 +27,7 @@ impl SegmentHost {
         let cell = self.page_holder(&from.segment)?;
         {
             let mut state = cell.lock();
-            let core = state.sound()?;
+            let core = state.healthy_core()?;
             if !core.reaches(from.at) {
                 return Err(SegmentError::Behind(core.scl()));
             }

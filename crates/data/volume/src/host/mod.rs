@@ -10,11 +10,11 @@ mod fork;
 mod gossip;
 mod holds;
 mod list;
-mod mend;
 mod page_holder;
+mod repair;
 mod segment_host;
 mod times;
 
-pub use arrange::Birth;
+pub use arrange::SegmentInit;
 pub use fork::Fork;
 pub use segment_host::{HostError, SegmentHost};

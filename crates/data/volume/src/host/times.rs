@@ -21,7 +21,7 @@ pub(super) struct Times(VecDeque<TimeMark>);
 
 impl Times {
     /// Records that a writer has just announced this VDL.
-    pub(super) fn told(&mut self, vdl: Lsn, now: UnixMillis) {
+    pub(super) fn note_vdl(&mut self, vdl: Lsn, now: UnixMillis) {
         let last = self.0.back().copied();
         if last.is_some_and(|last| vdl <= last.lsn) || vdl == Lsn(0) {
             return;
@@ -53,10 +53,10 @@ impl Times {
 mod tests {
     use super::*;
 
-    fn told(told: &[(u64, u64)]) -> Vec<(u64, u64)> {
+    fn marks_after(reported: &[(u64, u64)]) -> Vec<(u64, u64)> {
         let mut times = Times::default();
-        for (vdl, at) in told {
-            times.told(Lsn(*vdl), UnixMillis(*at));
+        for (vdl, at) in reported {
+            times.note_vdl(Lsn(*vdl), UnixMillis(*at));
         }
         let time_marks = times.above(Lsn(0)).into_iter();
         time_marks
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn moments_are_kept_at_a_distance_and_the_newest_one_always() {
-        let found = told(&[
+        let found = marks_after(&[
             (1, 0),
             (2, 10),
             (3, 20),
@@ -80,15 +80,15 @@ mod tests {
 
     #[test]
     fn a_vdl_that_is_told_again_and_a_clock_that_goes_back_change_nothing() {
-        assert_eq!(told(&[(4, 500), (4, 900), (3, 900)]), [(4, 500)]);
-        assert_eq!(told(&[(4, 500), (5, 100)]), [(4, 500), (5, 500)]);
+        assert_eq!(marks_after(&[(4, 500), (4, 900), (3, 900)]), [(4, 500)]);
+        assert_eq!(marks_after(&[(4, 500), (5, 100)]), [(4, 500), (5, 500)]);
     }
 
     #[test]
     fn what_is_asked_for_is_what_follows() {
         let mut times = Times::default();
         for vdl in 1..=5 {
-            times.told(Lsn(vdl), UnixMillis(vdl * 1_000));
+            times.note_vdl(Lsn(vdl), UnixMillis(vdl * 1_000));
         }
         assert_eq!(times.above(Lsn(3)).len(), 2);
         assert_eq!(times.above(Lsn(5)), []);
@@ -98,7 +98,7 @@ mod tests {
     fn what_is_kept_has_a_bound() {
         let mut times = Times::default();
         for vdl in 1..=10_000 {
-            times.told(Lsn(vdl), UnixMillis(vdl * 1_000));
+            times.note_vdl(Lsn(vdl), UnixMillis(vdl * 1_000));
         }
         assert_eq!(times.above(Lsn(0)).len(), TIME_MARKS_MAX);
     }

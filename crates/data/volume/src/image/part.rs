@@ -249,13 +249,13 @@ mod tests {
 
     #[test]
     fn a_changed_cut_or_lengthened_file_is_found() {
-        let sound = written();
-        for at in 0..sound.len() {
-            let mut changed = sound.clone();
+        let intact = written();
+        for at in 0..intact.len() {
+            let mut changed = intact.clone();
             changed[at] ^= 1;
             assert!(read(&changed).is_err(), "byte {at}");
-            assert!(read(&sound[..at]).is_err(), "cut at {at}");
+            assert!(read(&intact[..at]).is_err(), "cut at {at}");
         }
-        assert!(read(&[&sound[..], &[0]].concat()).is_err());
+        assert!(read(&[&intact[..], &[0]].concat()).is_err());
     }
 }

@@ -6,7 +6,7 @@ use super::{CutHistory, Lsn, MembershipEpoch, Record, RecordHeader, VolumeEpoch}
 
 /// The epochs that a writer sends with each request to a segment: its own, and that of the protection group's set of copies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Speaker {
+pub struct WriterEpochs {
     /// The writer's epoch.
     pub epoch: VolumeEpoch,
     /// The version of the group's membership by which the writer counts quorums.
@@ -27,7 +27,7 @@ pub struct Complete {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Append {
     /// The epochs of the writer that sends the request.
-    pub speaker: Speaker,
+    pub epochs: WriterEpochs,
     /// The writer's durable LSN (VDL), and the protection group's last record at or below it.
     pub complete: Complete,
     /// The log records to append, in LSN order.
@@ -52,7 +52,7 @@ pub struct Sealed {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adopt {
     /// The epochs of the writer that sends its log truncations.
-    pub speaker: Speaker,
+    pub epochs: WriterEpochs,
     /// All log truncations, ending with the sending writer's own.
     pub history: CutHistory,
     /// The group's last record that survives the latest truncation. The segment pulls any missing records up to it from its

@@ -20,7 +20,7 @@ mod writer;
 pub use compressed::Compressed;
 pub use history::{Cut, CutHistory};
 pub use ids::{GroupIndex, Lsn, MembershipEpoch, PageId, SegmentId, VolumeEpoch, VolumeId};
-pub use messages::{Adopt, Append, Complete, Pull, Refusal, Sealed, Speaker};
+pub use messages::{Adopt, Append, Complete, Pull, Refusal, Sealed, WriterEpochs};
 pub use opening::{Found, Opening, Wanted, find};
 pub use page_holder::{PagesDuty, PagesState, Sibling, decide_pages};
 pub use quorum::{COPIES, Membership, READ_QUORUM, WRITE_QUORUM};

@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::history::Cut;
-use super::messages::{Adopt, Sealed, Speaker};
+use super::messages::{Adopt, Sealed, WriterEpochs};
 use super::writer::{LSN_ALLOCATION_LIMIT, RecoveredGroup, Writer};
 use super::{CutHistory, GroupIndex, GroupSizes, Lsn, Membership, RecordHeader, VolumeEpoch};
 
@@ -21,7 +21,7 @@ use super::{CutHistory, GroupIndex, GroupSizes, Lsn, Membership, RecordHeader, V
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Wanted {
     /// Asks the segment to promise to reject writers below the new epoch.
-    Seal(Speaker),
+    Seal(WriterEpochs),
     /// Asks the segment to adopt the log truncation history, and to report the end of its gapless log (SCL).
     Adopt(Adopt),
 }
@@ -105,24 +105,24 @@ impl Opening {
     #[must_use]
     pub fn wanted(&self) -> Vec<(GroupIndex, u32, Wanted)> {
         let of_group = |(index, group): (&GroupIndex, &Group)| {
-            let speaker = Speaker {
+            let epochs = WriterEpochs {
                 epoch: self.epoch,
                 membership: group.membership.epoch,
             };
-            let asked = group.membership.copies().into_iter().filter_map(|copy| {
+            let requested = group.membership.copies().into_iter().filter_map(|copy| {
                 let wanted = match &self.decided {
                     None if group.sealed.contains_key(&copy) => return None,
-                    None => Wanted::Seal(speaker),
+                    None => Wanted::Seal(epochs),
                     Some(_) if group.reached.get(&copy) >= Some(&group.tail) => return None,
                     Some(history) => Wanted::Adopt(Adopt {
-                        speaker,
+                        epochs,
                         history: history.clone(),
                         tail: group.tail,
                     }),
                 };
                 Some((*index, copy, wanted))
             });
-            asked.collect::<Vec<_>>()
+            requested.collect::<Vec<_>>()
         };
         self.groups.iter().flat_map(of_group).collect()
     }
@@ -284,10 +284,10 @@ pub fn find(answers: &BTreeMap<GroupIndex, Vec<&Sealed>>) -> Found {
         }
     }
     let tail_of = |index: &GroupIndex, sealed: &Vec<&Sealed>| {
-        let told = sealed.iter().map(|sealed| sealed.complete.tail).max();
+        let reported = sealed.iter().map(|sealed| sealed.complete.tail).max();
         let held = headers.range(..=vdl).rev().find(|(_, (of, _))| of == index);
         let held = held.map_or(Lsn(0), |(lsn, _)| *lsn);
-        (*index, told.unwrap_or_default().max(held))
+        (*index, reported.unwrap_or_default().max(held))
     };
     Found {
         vdl,

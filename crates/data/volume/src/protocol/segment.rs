@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::messages::{Adopt, Append, Complete, Pull, Refusal, Sealed, Speaker};
+use super::messages::{Adopt, Append, Complete, Pull, Refusal, Sealed, WriterEpochs};
 use super::{CutHistory, Lsn, MembershipEpoch, RecordHeader, VolumeEpoch};
 
 /// A segment's persistent state, besides its records.
@@ -115,11 +115,11 @@ impl Segment {
     /// # Errors
     /// When the sender is not the writer whose log truncations the segment has adopted, or has an older membership epoch.
     pub fn append(&mut self, message: &Append) -> Result<Stored, Refusal> {
-        self.listen(message.speaker)?;
-        if self.state.history.epoch() != message.speaker.epoch {
+        self.listen(message.epochs)?;
+        if self.state.history.epoch() != message.epochs.epoch {
             return Err(Refusal::NotAdopted);
         }
-        let mut stored = self.agree(message.speaker);
+        let mut stored = self.agree(message.epochs);
         for (index, record) in message.records.iter().enumerate() {
             if self.take(record.header) {
                 stored.records.push(index);
@@ -133,9 +133,9 @@ impl Segment {
     ///
     /// # Errors
     /// When the segment has promised a higher epoch, or the sender has an older membership epoch.
-    pub fn seal(&mut self, speaker: Speaker) -> Result<(Sealed, Stored), Refusal> {
-        self.listen(speaker)?;
-        let stored = self.agree(speaker);
+    pub fn seal(&mut self, epochs: WriterEpochs) -> Result<(Sealed, Stored), Refusal> {
+        self.listen(epochs)?;
+        let stored = self.agree(epochs);
         Ok((self.has(), stored))
     }
 
@@ -169,8 +169,8 @@ impl Segment {
     /// # Errors
     /// As `append`.
     pub fn adopt(&mut self, message: &Adopt) -> Result<Stored, Refusal> {
-        self.listen(message.speaker)?;
-        let mut stored = self.agree(message.speaker);
+        self.listen(message.epochs)?;
+        let mut stored = self.agree(message.epochs);
         self.take_over(&message.history, &mut stored);
         self.tail = self.tail.max(message.tail);
         Ok(stored)
@@ -253,27 +253,27 @@ impl Segment {
         self.relink();
     }
 
-    /// Drops the records above `sound`, the last intact LSN, after corruption was found.
-    pub fn forget_above(&mut self, sound: Lsn) {
-        self.held.split_off(&sound.next());
+    /// Drops the records above `intact`, the last intact LSN, after corruption was found.
+    pub fn forget_above(&mut self, intact: Lsn) {
+        self.held.split_off(&intact.next());
         self.relink();
     }
 
-    fn listen(&self, speaker: Speaker) -> Result<(), Refusal> {
-        if speaker.epoch < self.state.promised {
+    fn listen(&self, epochs: WriterEpochs) -> Result<(), Refusal> {
+        if epochs.epoch < self.state.promised {
             return Err(Refusal::Epoch(self.state.promised));
         }
-        if speaker.membership < self.state.membership {
+        if epochs.membership < self.state.membership {
             return Err(Refusal::Membership(self.state.membership));
         }
         Ok(())
     }
 
-    fn agree(&mut self, speaker: Speaker) -> Stored {
+    fn agree(&mut self, epochs: WriterEpochs) -> Stored {
         let changed =
-            speaker.epoch > self.state.promised || speaker.membership > self.state.membership;
-        self.state.promised = speaker.epoch;
-        self.state.membership = speaker.membership;
+            epochs.epoch > self.state.promised || epochs.membership > self.state.membership;
+        self.state.promised = epochs.epoch;
+        self.state.membership = epochs.membership;
         Stored {
             state: changed,
             ..Stored::default()

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::messages::{Complete, Speaker};
+use super::messages::{Complete, WriterEpochs};
 use super::{
     CutHistory, GroupIndex, GroupSizes, Lsn, Membership, PageId, RecordHeader, VolumeEpoch,
 };
@@ -265,9 +265,9 @@ impl Writer {
 
     /// The epochs that the writer sends with requests to a group's segments.
     #[must_use]
-    pub fn speaker(&self, index: GroupIndex) -> Option<Speaker> {
+    pub fn epochs(&self, index: GroupIndex) -> Option<WriterEpochs> {
         let group = self.groups.get(&index)?;
-        Some(Speaker {
+        Some(WriterEpochs {
             epoch: self.epoch,
             membership: group.membership.epoch,
         })

@@ -328,8 +328,8 @@ impl<R: Read> RedoReader<R> {
         if u64::from_le_bytes(self.take()?) != sum {
             return Err(RedoError::Damaged("its checksum does not match"));
         }
-        let told = self.time_mark.map(|time_mark| time_mark.lsn);
-        if records != self.records || end != self.last || told != Some(end) {
+        let reported = self.time_mark.map(|time_mark| time_mark.lsn);
+        if records != self.records || end != self.last || reported != Some(end) {
             return Err(RedoError::Damaged("its content does not match its trailer"));
         }
         let mut more = [0; 1];
@@ -471,20 +471,20 @@ mod tests {
 
     #[test]
     fn a_changed_cut_or_lengthened_file_is_found() {
-        let sound = written(&entries());
+        let intact = written(&entries());
         let all = |bytes: &[u8]| -> Result<(), RedoError> {
             let mut file = RedoReader::new(bytes)?;
             while file.next_entry()?.is_some() {}
             Ok(())
         };
-        for at in 0..sound.len() {
+        for at in 0..intact.len() {
             for bit in 0..8 {
-                let mut changed = sound.clone();
+                let mut changed = intact.clone();
                 changed[at] ^= 1 << bit;
                 assert!(all(&changed).is_err(), "byte {at} bit {bit}");
             }
-            assert!(all(&sound[..at]).is_err(), "cut at {at}");
+            assert!(all(&intact[..at]).is_err(), "cut at {at}");
         }
-        assert!(all(&[&sound[..], &[0]].concat()).is_err());
+        assert!(all(&[&intact[..], &[0]].concat()).is_err());
     }
 }

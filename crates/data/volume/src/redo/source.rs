@@ -90,7 +90,7 @@ impl RedoSource {
     pub async fn complete(&self) -> Result<Complete, ReadError> {
         let statuses = self.finder.statuses().await;
         let mut known: BTreeMap<GroupIndex, Lsn> = BTreeMap::new();
-        for (segment, status) in statuses.iter().filter(|(_, status)| is_whole(status)) {
+        for (segment, status) in statuses.iter().filter(|(_, status)| is_complete(status)) {
             let vdl = known.entry(segment.group).or_default();
             *vdl = status.complete.vdl.max(*vdl);
         }
@@ -104,7 +104,7 @@ impl RedoSource {
         for (segment, status) in &statuses {
             let place = self.finder.layout.place(segment.group, segment.copy);
             if let Some(place) = place
-                && is_whole(status)
+                && is_complete(status)
                 && status.complete.vdl >= vdl
             {
                 holders.entry(segment.group).or_default().push(Holder {
@@ -147,7 +147,7 @@ impl RedoSource {
             source: self,
             complete,
             walk: Walk::new(after, to),
-            asked: BTreeMap::new(),
+            received: BTreeMap::new(),
             turn: 0,
             time_marks,
         }
@@ -177,7 +177,7 @@ impl RedoSource {
 }
 
 /// Whether a segment has all of its group's records up to the durable point that it last heard of.
-fn is_whole(status: &SegmentStatus) -> bool {
+fn is_complete(status: &SegmentStatus) -> bool {
     status.trouble.is_none() && status.scl >= status.complete.tail
 }
 
@@ -187,7 +187,7 @@ pub struct RedoReading<'a> {
     complete: &'a Complete,
     walk: Walk,
     /// The last record received from each group.
-    asked: BTreeMap<GroupIndex, Lsn>,
+    received: BTreeMap<GroupIndex, Lsn>,
     /// The index of the segment to read from first, among a protection group's up-to-date segments.
     turn: usize,
     /// The LSN timestamps that are not yet returned to the log's reader, in reverse order.
@@ -236,7 +236,7 @@ impl RedoReading<'_> {
             if self.walk.is_offered(*group) {
                 continue;
             }
-            let after = self.asked.get(group).copied();
+            let after = self.received.get(group).copied();
             let after = after.unwrap_or(self.walk.at()).max(self.walk.at());
             if holders.iter().all(|holder| holder.tail <= after) {
                 continue;
@@ -249,7 +249,7 @@ impl RedoReading<'_> {
         let most = self.complete.holders.values().map(Vec::len).max();
         self.turn += 1;
         self.walk.forget();
-        self.asked.clear();
+        self.received.clear();
         if self.turn > most.unwrap_or_default() {
             let why = format!("no segment has the log after LSN {}", self.walk.at());
             return Err(ReadError::Unavailable(why));
@@ -285,7 +285,7 @@ impl RedoReading<'_> {
                     let Some(last) = pulled.records.last().map(|record| record.header.lsn) else {
                         continue;
                     };
-                    self.asked.insert(group, last);
+                    self.received.insert(group, last);
                     self.walk.offer(group, pulled.records);
                     return Ok(true);
                 }

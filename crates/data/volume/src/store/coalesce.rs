@@ -124,7 +124,7 @@ impl SegmentStore {
         let store = &self.inner.pages;
         let layers = pages.segment.layers();
         let found = store.newest_in(&layers, page, Lsn(u64::MAX));
-        let found = self.log().progress.sound(found)?;
+        let found = self.log().progress.poison_on_error(found)?;
         let base = found.as_ref().map_or(Lsn(0), |found| found.version.lsn);
         // A page version that is shared with a cloned segment is neither removed nor marked as superseded.
         let own = found.as_ref().filter(|found| found.is_own);
@@ -174,7 +174,11 @@ impl SegmentStore {
             }
             None => None,
         };
-        let is_below = || self.log().progress.sound(store.is_below(&layers, page));
+        let is_below = || {
+            self.log()
+                .progress
+                .poison_on_error(store.is_below(&layers, page))
+        };
         let len = bytes.plain_bytes() as u64;
         if len == 0 && !is_below()? {
             // A page without a row reads as zeros. A zero page needs a row only to hide an older version, and loses it with that
@@ -221,7 +225,7 @@ impl SegmentStore {
         let mut pages = self.page_batch(segment);
         let store = &self.inner.pages;
         let found = store.remove_superseded(&mut pages.batch, from, kept, REMOVED_ROWS_MAX);
-        let removed = self.log().progress.sound(found)?;
+        let removed = self.log().progress.poison_on_error(found)?;
         if removed.rows > 0 {
             pages.removed = removed.bytes;
             let coalesced_to = segment.index().coalesced_to;
@@ -261,7 +265,9 @@ impl SegmentStore {
         };
         let store = &self.inner.pages;
         store.put_meta(&mut pages.batch, segment.number, &meta);
-        self.log().progress.sound(store.commit(pages.batch))?;
+        self.log()
+            .progress
+            .poison_on_error(store.commit(pages.batch))?;
         segment.stored_bytes.store(stored, Ordering::Relaxed);
         Ok(())
     }

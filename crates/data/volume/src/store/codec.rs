@@ -51,8 +51,8 @@ impl FileHeader {
 
     pub(super) fn decode(bytes: &[u8]) -> Option<FileHeader> {
         let mut rest = bytes.get(..28)?;
-        let sound = crc32fast::hash(&rest[..24]) == (&rest[24..]).get_u32_le();
-        (sound && rest[..8] == FILE_MAGIC).then(|| {
+        let is_intact = crc32fast::hash(&rest[..24]) == (&rest[24..]).get_u32_le();
+        (is_intact && rest[..8] == FILE_MAGIC).then(|| {
             rest.advance(8);
             FileHeader {
                 version: rest.get_u32_le(),
@@ -152,14 +152,14 @@ pub(super) struct Frame {
 /// Decodes the log frame at the start of `bytes`; none if its header is corrupt or it is truncated.
 pub(super) fn open_frame(bytes: &Bytes) -> Option<Frame> {
     let mut head = bytes.get(..FRAME_HEADER_BYTES)?;
-    let sound = crc32fast::hash(&head[..16]) == (&head[16..]).get_u32_le();
+    let is_intact = crc32fast::hash(&head[..16]) == (&head[16..]).get_u32_le();
     let payload_bytes = head.get_u32_le() as usize;
     let number = head.get_u32_le();
     let kind = Kind::of(head[0])?;
     head.advance(4);
     let crc = head.get_u32_le();
     let len = FRAME_HEADER_BYTES + payload_bytes;
-    if !sound || bytes.len() < len {
+    if !is_intact || bytes.len() < len {
         return None;
     }
     let payload = bytes.slice(FRAME_HEADER_BYTES..len);
@@ -301,14 +301,14 @@ pub(super) fn get_discard(mut bytes: Bytes) -> Option<(Lsn, VolumeEpoch)> {
 }
 
 pub(super) fn put_damage(out: &mut Vec<u8>, damage: &Damage) {
-    out.put_u64_le(damage.sound_to.0);
+    out.put_u64_le(damage.intact_to.0);
     out.put_u8(u8::from(damage.discards_lost));
     out.put_u8(u8::from(damage.state_lost));
 }
 
 pub(super) fn get_damage(mut bytes: Bytes) -> Option<Damage> {
     Some(Damage {
-        sound_to: Lsn(bytes.try_get_u64_le().ok()?),
+        intact_to: Lsn(bytes.try_get_u64_le().ok()?),
         discards_lost: bytes.try_get_u8().ok()? != 0,
         state_lost: bytes.try_get_u8().ok()? != 0,
     })
@@ -386,7 +386,7 @@ mod tests {
         put_create(&mut out, &segment, 16_384);
         assert_eq!(get_create(Bytes::from(out)), Some((segment, 16_384)));
         let damage = Damage {
-            sound_to: Lsn(5),
+            intact_to: Lsn(5),
             discards_lost: true,
             state_lost: false,
         };

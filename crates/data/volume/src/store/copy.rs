@@ -44,7 +44,7 @@ impl SegmentStore {
         let layers = segment.layers();
         let own = layers.own;
         let found = store.newest_in(&layers, page, lsn);
-        let found = self.log().progress.sound(found)?;
+        let found = self.log().progress.poison_on_error(found)?;
         let mut replaces = found.is_some_and(|found| !found.is_own && found.version.lsn == lsn);
         for version in self.versions_of(own, page)? {
             if version.lsn == lsn {
@@ -79,7 +79,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.
-    pub fn version_to_mend(
+    pub fn version_to_repair(
         &self,
         segment: &SegmentId,
         page: PageId,
@@ -92,10 +92,10 @@ impl SegmentStore {
             .of_page(page, at)
             .last()
             .map(|slot| slot.header.lsn);
-        let stored =
-            self.log()
-                .progress
-                .sound(self.inner.pages.newest_in(&segment.layers(), page, at))?;
+        let stored = self
+            .log()
+            .progress
+            .poison_on_error(self.inner.pages.newest_in(&segment.layers(), page, at))?;
         let is_newest = stored.is_some_and(|stored| stored.version.lsn == damaged);
         Ok(is_newest.then(|| changed.unwrap_or_default().max(damaged)))
     }
@@ -134,7 +134,7 @@ impl SegmentStore {
             Ok(version) => version.page == page,
             Err(_) => true,
         });
-        self.log().progress.sound(of_page.collect())
+        self.log().progress.poison_on_error(of_page.collect())
     }
 
     /// Pages from `from` on in their newest stored versions, whole: about `bytes_max` bytes of them, at least one if there is
@@ -172,7 +172,7 @@ impl SegmentStore {
         let mut bytes_left = bytes_max;
         let mut last = None;
         for version in self.inner.pages.versions_in(layers, from) {
-            let version = self.log().progress.sound(version)?;
+            let version = self.log().progress.poison_on_error(version)?;
             if last == Some(version.page) {
                 continue;
             }
@@ -213,7 +213,9 @@ impl SegmentStore {
             }
         };
         self.commit(self.page_batch(&segment), lsn, oldest)?;
-        self.log().progress.sound(self.inner.pages.persist())?;
+        self.log()
+            .progress
+            .poison_on_error(self.inner.pages.persist())?;
         let mut index = segment.index();
         index.set_coalesced(lsn);
         index.set_gone(lsn);
@@ -249,7 +251,9 @@ impl SegmentStore {
         if !is_linked {
             // Persist the new coalesced LSN at once: the segment will report an LSN that its own log could not restore after a
             // crash.
-            self.log().progress.sound(self.inner.pages.persist())?;
+            self.log()
+                .progress
+                .poison_on_error(self.inner.pages.persist())?;
         }
         let mut index = segment.index();
         index.set_coalesced(lsn);
@@ -305,7 +309,7 @@ impl SegmentStore {
         let mut seen = 0;
         let mut last = None;
         for version in self.inner.pages.versions_in(layers, from) {
-            let version = self.log().progress.sound(version)?;
+            let version = self.log().progress.poison_on_error(version)?;
             if last != Some(version.page) {
                 if seen == pages_max {
                     return Ok((damaged, Some(version.page)));
@@ -331,7 +335,7 @@ impl SegmentStore {
         let mut pace = self.pace();
         self.log()
             .progress
-            .sound(self.inner.pages.reclaim(&mut || pace.rest()))
+            .poison_on_error(self.inner.pages.reclaim(&mut || pace.rest()))
     }
 
     /// Frees the space of dropped segments.
@@ -344,7 +348,7 @@ impl SegmentStore {
         for segment in dropped {
             let _one = segment.pages();
             let removed = self.inner.pages.remove_segment(segment.number);
-            self.log().progress.sound(removed)?;
+            self.log().progress.poison_on_error(removed)?;
         }
         self.sweep_layers()
     }

@@ -71,7 +71,7 @@ pub struct FoundSegment {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Damage {
     /// The highest LSN appended before the corruption. The segment's later log records are dropped.
-    pub sound_to: Lsn,
+    pub intact_to: Lsn,
     /// A [`Entry::Discard`] may be among what was lost: the surviving records may include truncated ones.
     pub discards_lost: bool,
     /// Whether the segment's protocol state may be missing, or older than the last one synced.

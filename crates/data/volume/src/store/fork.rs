@@ -67,7 +67,10 @@ impl SegmentStore {
                 "a copy of pages that lie in too many layers",
             ));
         }
-        let free = self.log().progress.sound(self.inner.pages.free_layer())?;
+        let free = self
+            .log()
+            .progress
+            .poison_on_error(self.inner.pages.free_layer())?;
         let of_source = shared.shared_by(free);
         let of_copy = shared.shared_by(free.saturating_add(1));
         let store = &self.inner.pages;
@@ -85,8 +88,8 @@ impl SegmentStore {
         if source.index().dropped || copy.index().dropped {
             return Err(StoreError::UnknownSegment(source.id.clone()));
         }
-        self.log().progress.sound(store.commit(batch))?;
-        self.log().progress.sound(store.persist())?;
+        self.log().progress.poison_on_error(store.commit(batch))?;
+        self.log().progress.poison_on_error(store.persist())?;
         source.set_layers(of_source);
         copy.set_layers(of_copy);
         let mut index = copy.index();
@@ -142,8 +145,8 @@ impl SegmentStore {
         let store = &self.inner.pages;
         let mut batch = store.batch();
         store.put_layers(&mut batch, segment.number, &after);
-        self.log().progress.sound(store.commit(batch))?;
-        self.log().progress.sound(store.persist())?;
+        self.log().progress.poison_on_error(store.commit(batch))?;
+        self.log().progress.poison_on_error(store.persist())?;
         segment.set_layers(after);
         self.sweep_layers()?;
         Ok(None)
@@ -170,7 +173,7 @@ impl SegmentStore {
         let mut last = None;
         let mut folded = Folded::All;
         for version in store.versions(layer, from) {
-            let version = progress.sound(version)?;
+            let version = progress.poison_on_error(version)?;
             if last == Some(version.page) {
                 continue;
             }
@@ -185,7 +188,7 @@ impl SegmentStore {
             last = Some(version.page);
             let own = store.versions(layers.own, version.page);
             let own = own.take_while(|own| own.as_ref().is_ok_and(|v| v.page == version.page));
-            let own: Vec<Version> = progress.sound(own.collect())?;
+            let own: Vec<Version> = progress.poison_on_error(own.collect())?;
             let lowest = own.last().map(|own| own.lsn);
             // Keep the lower copy-on-write layer's page version if a reader's LSN is below all of the segment's own versions.
             let is_needed = lowest.is_none_or(|lowest| kept.needs(version.lsn, lowest));
@@ -218,16 +221,17 @@ impl SegmentStore {
         let store = &self.inner.pages;
         let progress = &self.log().progress;
         let number = segment.number;
-        let shares = segment.layers().own != number || progress.sound(store.is_layer(number))?;
+        let shares =
+            segment.layers().own != number || progress.poison_on_error(store.is_layer(number))?;
         if !shares {
-            progress.sound(store.remove_pages(number))?;
+            progress.poison_on_error(store.remove_pages(number))?;
             store.remove_layers(&mut batch, number);
-            return progress.sound(store.commit(batch));
+            return progress.poison_on_error(store.commit(batch));
         }
         // Start a new copy-on-write layer: a clone may still share the layer that has this segment's own number.
-        let layers = Layers::own(progress.sound(store.free_layer())?);
+        let layers = Layers::own(progress.poison_on_error(store.free_layer())?);
         store.put_layers(&mut batch, number, &layers);
-        progress.sound(store.commit(batch))?;
+        progress.poison_on_error(store.commit(batch))?;
         segment.set_layers(layers);
         self.sweep_layers()
     }
@@ -237,9 +241,9 @@ impl SegmentStore {
         let store = &self.inner.pages;
         let progress = &self.log().progress;
         let in_use = self.layers_in_use();
-        for layer in progress.sound(store.layers())? {
+        for layer in progress.poison_on_error(store.layers())? {
             if !in_use.contains_key(&layer) {
-                progress.sound(store.remove_layer(layer))?;
+                progress.poison_on_error(store.remove_layer(layer))?;
             }
         }
         Ok(())

@@ -54,7 +54,7 @@ impl SegmentStore {
             let stored = self
                 .log()
                 .progress
-                .sound(self.inner.pages.newest_in(&layers, page, at))?;
+                .poison_on_error(self.inner.pages.newest_in(&layers, page, at))?;
             check_age(&segment, at)?;
             // A page without any version counts as changed: it may have been zeroed, which leaves no trace.
             let last = waiting.max(stored.map(|stored| stored.version.lsn));
@@ -79,7 +79,7 @@ impl SegmentStore {
         let mut stored_to = None;
         let layers = segment.layers();
         for page in self.inner.pages.pages_stored_in(&layers, from) {
-            let page = self.log().progress.sound(page)?;
+            let page = self.log().progress.poison_on_error(page)?;
             if last == Some(page) {
                 continue;
             }

@@ -108,28 +108,28 @@ fn seal_tail(files: &LogFiles) -> Result<Tail, StoreError> {
         let Part::Batch { position, body } = part else {
             continue;
         };
-        let mut sound = 0;
+        let mut intact = 0;
         let mut whole = true;
         for (_, frame) in frames(position, body.clone()) {
             if let Some(frame) = &frame {
                 next_number = next_number.max(frame.number.saturating_add(1));
             }
             match frame.filter(|frame| whole && frame.payload.is_some()) {
-                Some(frame) => sound += frame.len,
+                Some(frame) => intact += frame.len,
                 None => whole = false,
             }
         }
         start = position;
         batch.clear();
-        if sound > 0 {
+        if intact > 0 {
             batch.resize(BATCH_HEADER_BYTES, 0);
-            batch.extend_from_slice(&body[..sound]);
+            batch.extend_from_slice(&body[..intact]);
             finish_batch(&mut batch, position);
         }
         if !whole {
             tracing::info!(
                 position,
-                sound,
+                intact,
                 "a batch of the segment log is damaged or torn"
             );
         }
@@ -185,9 +185,9 @@ fn join(pages: &PageStore, mut replayed: Replayed, damaged: bool) -> Result<Join
             joined.pages_lost.push(number);
         }
         let layers = layers.unwrap_or_else(|| Layers::own(number));
-        if let Some((segment, tells)) = assemble(number, building, meta, layers) {
+        if let Some((segment, counter)) = assemble(number, building, meta, layers) {
             joined.registry.insert(segment.id.clone(), segment);
-            joined.found.push(tells);
+            joined.found.push(counter);
         } else {
             tracing::error!(number, "the log does not say which segment this is");
         }
@@ -228,6 +228,6 @@ fn assemble(
     // Note the damage in memory. `heal` writes it to the log later.
     index.damage = damage.map(|damage| (damage, index.damage.map_or(0, |(_, at)| at)));
     let segment = Segment::new(id, number, page_bytes, index, layers, stored_bytes);
-    let tells = segment.tells();
-    Some((Arc::new(segment), tells))
+    let counter = segment.as_found();
+    Some((Arc::new(segment), counter))
 }

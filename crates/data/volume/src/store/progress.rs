@@ -60,7 +60,7 @@ impl Progress {
     }
 
     /// Passes `result` through, and stops the store for good if it is a disk error.
-    pub(super) fn sound<T, E>(&self, result: Result<T, E>) -> Result<T, StoreError>
+    pub(super) fn poison_on_error<T, E>(&self, result: Result<T, E>) -> Result<T, StoreError>
     where
         E: Into<StoreError>,
     {

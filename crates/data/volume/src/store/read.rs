@@ -45,7 +45,7 @@ impl SegmentStore {
         let slots = segment.index().of_page(page, at);
         let progress = &self.log().progress;
         let layers = segment.layers();
-        let found = progress.sound(self.inner.pages.newest_in(&layers, page, at))?;
+        let found = progress.poison_on_error(self.inner.pages.newest_in(&layers, page, at))?;
         let found = found.map(|found| (found.version.lsn, self.content(segment, &found.version)));
         if !is_unmoved(segment, &layers) {
             return Ok(None);
@@ -63,9 +63,9 @@ impl SegmentStore {
             let Some(record) = self.record_of(segment, slot)? else {
                 return Ok(None);
             };
-            let is_whole = record.change.replaces_page();
+            let is_complete = record.change.replaces_page();
             records.push(record);
-            if is_whole {
+            if is_complete {
                 break;
             }
         }
@@ -170,7 +170,7 @@ impl SegmentStore {
     ) -> Result<Bytes, StoreError> {
         self.log()
             .progress
-            .sound(self.inner.pages.content(&segment.id, version))
+            .poison_on_error(self.inner.pages.content(&segment.id, version))
     }
 
     /// Reads the log record that an index entry points to; none when its log file was removed meanwhile.
@@ -185,7 +185,7 @@ impl SegmentStore {
         let log = self.log();
         let Some(bytes) = log
             .progress
-            .sound(log.files.read(slot.position, slot.len))?
+            .poison_on_error(log.files.read(slot.position, slot.len))?
         else {
             return Ok(None);
         };

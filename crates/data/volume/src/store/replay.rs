@@ -45,9 +45,9 @@ pub(super) struct Building {
 
 impl Building {
     pub(super) fn note(&mut self, discards_lost: bool, state_lost: bool) {
-        let sound_to = self.index.last();
+        let intact_to = self.index.last();
         let found = self.found.get_or_insert(Damage {
-            sound_to,
+            intact_to,
             discards_lost: false,
             state_lost: false,
         });
@@ -57,14 +57,14 @@ impl Building {
 
     /// The segment's total damage: that found in this replay, merged with that recorded in the log earlier.
     pub(super) fn damage(&self) -> Option<Damage> {
-        let told = self.index.damage.map(|(damage, _)| damage);
-        match (told, self.found) {
-            (Some(told), Some(found)) => Some(Damage {
-                sound_to: told.sound_to.min(found.sound_to),
-                discards_lost: told.discards_lost || found.discards_lost,
-                state_lost: told.state_lost || found.state_lost,
+        let reported = self.index.damage.map(|(damage, _)| damage);
+        match (reported, self.found) {
+            (Some(reported), Some(found)) => Some(Damage {
+                intact_to: reported.intact_to.min(found.intact_to),
+                discards_lost: reported.discards_lost || found.discards_lost,
+                state_lost: reported.state_lost || found.state_lost,
             }),
-            (told, found) => told.or(found),
+            (reported, found) => reported.or(found),
         }
     }
 }

@@ -60,7 +60,7 @@ impl Segment {
     }
 
     /// The segment's state, in the form reported at startup.
-    pub(super) fn tells(&self) -> FoundSegment {
+    pub(super) fn as_found(&self) -> FoundSegment {
         let index = self.index();
         let coalesced_to = index.coalesced_to;
         FoundSegment {

@@ -91,7 +91,7 @@ impl SegmentStore {
     /// # Errors
     /// When the segment is unknown or the store has stopped.
     pub fn found(&self, id: &SegmentId) -> Result<FoundSegment, StoreError> {
-        Ok(self.segment(id)?.tells())
+        Ok(self.segment(id)?.as_found())
     }
 
     /// Waits until all up to `position` is on disk.

@@ -88,7 +88,9 @@ impl SegmentStore {
         let coalesced = self.all_segments().into_iter();
         let coalesced = coalesced.map(|segment| (segment.number, segment.index().coalesced_to));
         let coalesced = coalesced.collect();
-        self.log().progress.sound(self.inner.pages.persist())?;
+        self.log()
+            .progress
+            .poison_on_error(self.inner.pages.persist())?;
         Ok(coalesced)
     }
 
@@ -186,13 +188,15 @@ impl SegmentStore {
                 index.set_gone(last);
             }
         }
-        self.log().progress.sound(self.log().files.remove(start))?;
+        self.log()
+            .progress
+            .poison_on_error(self.log().files.remove(start))?;
         self.step()
     }
 
     fn step(&self) -> Result<(), StoreError> {
         let step = self.log().options.faults.before_step();
-        self.log().progress.sound(step)
+        self.log().progress.poison_on_error(step)
     }
 
     /// Repairs a damaged log: rewrites all intact data to its end, marks that as the new start, and deletes the older files.
@@ -233,7 +237,11 @@ impl SegmentStore {
             self.inner
                 .pages
                 .check_space(self.log().options.log_bytes_kept)?;
-            if !self.log().progress.sound(self.inner.pages.encrypt_step())? {
+            if !self
+                .log()
+                .progress
+                .poison_on_error(self.inner.pages.encrypt_step())?
+            {
                 break;
             }
             self.step()?;

@@ -54,7 +54,7 @@ impl LaneSlot {
 }
 
 /// An append in flight to one node, sent by the committing thread itself (the fast path).
-pub(super) struct Trip {
+pub(super) struct FastAppend {
     lane: Lane,
     place: Place,
     to: AppendTo,
@@ -65,7 +65,7 @@ pub(super) struct Trip {
 impl Outgoing {
     /// Takes a node's fast-path connection, with the records that the node lacks. `None` if the background sender must send them
     /// instead.
-    pub(super) fn begin_trip(&mut self, group: GroupIndex, place: &Place) -> Option<Trip> {
+    pub(super) fn begin_trip(&mut self, group: GroupIndex, place: &Place) -> Option<FastAppend> {
         let core = &self.core;
         let log = self.logs.get(&group)?;
         let sender = self.senders.get_mut(&group)?.get_mut(place)?;
@@ -80,13 +80,13 @@ impl Outgoing {
             return None;
         }
         let append = Append {
-            speaker: core.speaker(group)?,
+            epochs: core.epochs(group)?,
             complete: core.complete(group),
             records,
         };
         let lane = sender.lane.free.take()?;
         sender.lane.is_taken = true;
-        Some(Trip {
+        Some(FastAppend {
             lane,
             place: place.clone(),
             to: AppendTo {
@@ -101,7 +101,7 @@ impl Outgoing {
     }
 
     /// Processes the outcome of a fast-path append. True if the volume's durable LSN advances.
-    fn end_trip(&mut self, trip: Trip, outcome: Outcome) -> bool {
+    fn end_trip(&mut self, trip: FastAppend, outcome: Outcome) -> bool {
         let group = trip.to.group;
         if let Some(sender) = self.sender(group, &trip.place) {
             sender.lane.is_taken = false;
@@ -145,16 +145,16 @@ impl Outcome {
 
 impl Shared {
     /// Sends the fast-path appends to all their nodes, then waits for the replies until `deadline`. Blocks.
-    pub(super) fn make_trips(&self, mut trips: Vec<Trip>, deadline: Instant) {
+    pub(super) fn make_trips(&self, mut trips: Vec<FastAppend>, deadline: Instant) {
         let begun = Instant::now();
         // Send to the slowest node first.
-        let asked: Vec<_> = trips
+        let request: Vec<_> = trips
             .iter_mut()
             .rev()
             .map(|trip| trip.lane.ask(APPEND, &trip.to))
             .collect();
-        for (mut trip, asked) in trips.into_iter().zip(asked.into_iter().rev()) {
-            let outcome = match asked.and_then(|()| trip.lane.answer::<Vec<Reached>>(deadline)) {
+        for (mut trip, request) in trips.into_iter().zip(request.into_iter().rev()) {
+            let outcome = match request.and_then(|()| trip.lane.answer::<Vec<Reached>>(deadline)) {
                 Ok(Some(answers)) => Outcome::of(answers, trip.to.copies.len(), trip.last),
                 Ok(None) => Outcome::Unconfirmed,
                 Err(error) => {

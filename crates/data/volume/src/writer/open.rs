@@ -61,7 +61,7 @@ enum Answer {
 type SealReply = (GroupIndex, u32, bool, Answer);
 
 impl Volume {
-    /// Takes the volume over. It waits for as long as a write quorum of some group does not answer; `tell` receives progress
+    /// Takes the volume over. It waits for as long as a write quorum of some group does not answer; `report` receives progress
     /// reports.
     ///
     /// # Errors
@@ -70,12 +70,12 @@ impl Volume {
         caller: Arc<Caller>,
         layout: Layout,
         options: &OpenOptions,
-        mut tell: impl FnMut(String),
+        mut report: impl FnMut(String),
     ) -> Result<Volume, OpenError> {
         let memberships = layout.memberships();
         let mut opening = Opening::begin(options.epoch, layout.sizes(), memberships);
         let mut under_way: BTreeSet<(GroupIndex, u32, bool)> = BTreeSet::new();
-        let mut asked: JoinSet<SealReply> = JoinSet::new();
+        let mut calls: JoinSet<SealReply> = JoinSet::new();
         let mut has_quorum_since = None;
         let writer = loop {
             if opening.awaits_stragglers()
@@ -86,7 +86,7 @@ impl Volume {
             if let Some(writer) = opening.finished() {
                 break writer;
             }
-            tell(opening.progress());
+            report(opening.progress());
             for (group, copy, wanted) in opening.wanted() {
                 let adopts = matches!(wanted, Wanted::Adopt(_));
                 let Some(place) = layout.place(group, copy) else {
@@ -94,15 +94,15 @@ impl Volume {
                 };
                 if under_way.insert((group, copy, adopts)) {
                     let segment = segment(&layout.volume, group, copy);
-                    asked.spawn(ask(caller.clone(), segment, place.clone(), wanted));
+                    calls.spawn(ask(caller.clone(), segment, place.clone(), wanted));
                 }
             }
             let answer = tokio::select! {
-                Some(answer) = asked.join_next() => answer,
+                Some(answer) = calls.join_next() => answer,
                 () = tokio::time::sleep(ASK_AGAIN) => continue,
             };
             // Process all available replies together, since each iteration of the recovery loop examines every segment.
-            for answer in std::iter::successors(Some(answer), |_| asked.try_join_next()) {
+            for answer in std::iter::successors(Some(answer), |_| calls.try_join_next()) {
                 let (group, copy, adopts, answer) =
                     answer.expect("a call neither panics nor is ended");
                 under_way.remove(&(group, copy, adopts));
@@ -139,8 +139,8 @@ async fn ask(caller: Arc<Caller>, segment: SegmentId, place: Place, wanted: Want
     let copy = segment.copy;
     let Place { node, address } = &place;
     match wanted {
-        Wanted::Seal(speaker) => {
-            let question = SealOf { segment, speaker };
+        Wanted::Seal(epochs) => {
+            let question = SealOf { segment, epochs };
             let answer = seal(&caller, &place, &question)
                 .await
                 .unwrap_or_else(|e| Answer::None(e.to_string()));

@@ -20,7 +20,7 @@ use crate::pages::{Content, PageWrite, PagesError, Point};
 use crate::protocol::{Change, GroupIndex, Lsn, PageId, Record, VolumeId, Writer};
 use crate::writer::delta;
 use crate::writer::group_log::GroupLog;
-use crate::writer::lanes::{LaneSlot, Trip};
+use crate::writer::lanes::{FastAppend, LaneSlot};
 
 /// Once this many record bytes are pending, they are sent to all nodes without waiting for a sync.
 const FLUSH_BYTES: usize = 256 << 10;
@@ -219,7 +219,7 @@ impl Outgoing {
 
     /// Sends all pending log records to a write quorum of each protection group. Returns the appends that the calling thread must
     /// send itself, and the expected latency.
-    pub(super) fn flush_to_quorums(&mut self) -> (Vec<Trip>, Duration) {
+    pub(super) fn flush_to_quorums(&mut self) -> (Vec<FastAppend>, Duration) {
         self.record_deferred();
         let mut trips = Vec::new();
         let mut usual = Duration::ZERO;
@@ -247,11 +247,11 @@ impl Outgoing {
             let mut senders: Vec<_> = senders.iter().collect();
             senders
                 .sort_by_key(|(_, sender)| (sender.copies.iter().any(is_behind), sender.latency));
-            let mut asked = BTreeSet::new();
+            let mut requested = BTreeSet::new();
             for (place, sender) in senders {
                 quickest.push((*group, place.clone(), sender.latency));
-                asked.extend(&sender.copies);
-                if membership.is_write_quorum(&asked) {
+                requested.extend(&sender.copies);
+                if membership.is_write_quorum(&requested) {
                     break;
                 }
             }

@@ -14,7 +14,8 @@ impl Volume {
     /// Reads the latest content of pages, including writes that are not yet durable.
     pub(super) fn read_pages(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
         let sizes = self.shared.reading.sizes();
-        let memory = |poll: &mut dyn FnMut(&mut PageCache)| poll(&mut self.shared.lock().cache);
+        let memory =
+            |with_cache: &mut dyn FnMut(&mut PageCache)| with_cache(&mut self.shared.lock().cache);
         let polled = self.shared.ahead.poll(pages, sizes, memory);
         let mut found = polled.found;
         let of_others = polled.others.first();

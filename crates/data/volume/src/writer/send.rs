@@ -49,7 +49,7 @@ struct Task {
     copies: Vec<u32>,
     wakeup: Arc<Notify>,
     /// The durable LSN (VDL) announced in the last RPC, and its time. None after a failure.
-    told: Option<(Lsn, Instant)>,
+    announced: Option<(Lsn, Instant)>,
 }
 
 /// Keeps one task that sends log records for each protection group and node. Stops a task if its node's set of copies has changed.
@@ -76,7 +76,7 @@ pub(super) fn arrange(shared: &Arc<Shared>) {
                     place,
                     copies: copies.clone(),
                     wakeup: wakeup.clone(),
-                    told: None,
+                    announced: None,
                 };
                 let task = tokio::spawn(task.run()).abort_handle();
                 Sender {
@@ -111,7 +111,7 @@ impl Task {
                     let answer = answer.expect("a call neither panics nor is ended");
                     if !self.heard(answer, calls.is_empty()).await {
                         calls = JoinSet::new();
-                        self.told = None;
+                        self.announced = None;
                         self.rewind();
                         tokio::time::sleep(PAUSE).await;
                     }
@@ -181,7 +181,7 @@ impl Task {
             .lock()
             .sender(self.group, &self.place)
             .map_or(Lsn(0), |sender| sender.sent);
-        self.told
+        self.announced
             .is_some_and(|(vdl, at)| vdl == complete.vdl && at.elapsed() < IDLE_HEARTBEAT)
             && self.stand() >= complete.tail.max(sent)
     }
@@ -206,7 +206,7 @@ impl Task {
             group: self.group,
             copies: self.copies.clone(),
             append: Append {
-                speaker: inner.core.speaker(self.group)?,
+                epochs: inner.core.epochs(self.group)?,
                 complete: inner.core.complete(self.group),
                 records,
             },
@@ -214,7 +214,7 @@ impl Task {
     }
 
     fn send(&mut self, calls: &mut JoinSet<Called>, append: AppendTo) {
-        self.told = Some((append.append.complete.vdl, Instant::now()));
+        self.announced = Some((append.append.complete.vdl, Instant::now()));
         let shared = self.shared.clone();
         let place = self.place.clone();
         let payload = append.payload_bytes();
@@ -251,7 +251,7 @@ impl Task {
                 return false;
             }
         };
-        let mut sound = true;
+        let mut is_intact = true;
         for ((copy, before), reached) in self.copies.iter().zip(before).zip(answers) {
             match reached {
                 // Replies can arrive out of order. A copy has lost records only if it reports an LSN below the one known before the
@@ -261,16 +261,16 @@ impl Task {
                     self.shared.end(PagesError::Fenced);
                 }
                 Err(SegmentError::Refused(Refusal::NotAdopted)) => {
-                    sound = false;
+                    is_intact = false;
                     self.have_adopted(*copy).await;
                 }
                 Err(e) => {
                     tracing::debug!(group = %self.group, copy, error = %e, "records were not accepted");
-                    sound = false;
+                    is_intact = false;
                 }
             }
         }
-        sound
+        is_intact
     }
 
     fn reached(&self, copy: u32, scl: Lsn, has_lost: bool) {
@@ -287,11 +287,11 @@ impl Task {
     async fn have_adopted(&self, copy: u32) {
         let adopt = {
             let inner = self.shared.lock();
-            let Some(speaker) = inner.core.speaker(self.group) else {
+            let Some(epochs) = inner.core.epochs(self.group) else {
                 return;
             };
             Adopt {
-                speaker,
+                epochs,
                 history: inner.core.history().clone(),
                 tail: inner.core.complete(self.group).tail,
             }

@@ -37,7 +37,7 @@ const LATE_MIN: Duration = Duration::from_millis(2);
 /// How long a write waits for the volume to grow.
 const GROW_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a sync waits before it logs which segments have not acknowledged its records.
-const TELL_AFTER: Duration = Duration::from_secs(5);
+const WARN_AFTER: Duration = Duration::from_secs(5);
 /// The percentage of the last protection group that may be used before another group is requested.
 const GROW_AT_PERCENT: u64 = 75;
 
@@ -297,10 +297,10 @@ impl Pages for Volume {
             if let Some(why) = &inner.ended {
                 return Err(why.clone());
             }
-            let waited = self.shared.changed.wait_timeout(inner, TELL_AFTER);
+            let waited = self.shared.changed.wait_timeout(inner, WARN_AFTER);
             let (woken, timeout) = waited.expect("no holder panics");
             if timeout.timed_out() {
-                tell_what_is_missing(&woken.core, lsn);
+                warn_of_missing_copies(&woken.core, lsn);
             }
             inner = woken;
         }
@@ -308,7 +308,7 @@ impl Pages for Volume {
 }
 
 /// Logs which copies have not yet acknowledged the records that a sync waits for.
-fn tell_what_is_missing(core: &Writer, lsn: Lsn) {
+fn warn_of_missing_copies(core: &Writer, lsn: Lsn) {
     for group in core.groups() {
         let copies = core.membership(group).map(Membership::copies);
         let reached: Vec<String> = copies

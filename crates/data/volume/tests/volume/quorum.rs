@@ -253,10 +253,10 @@ async fn a_copy_with_a_damaged_log_is_filled_and_counts_again() {
     })
     .await;
     let vdl = next.status().vdl;
-    let is_whole = |status: &quorate_volume::SegmentStatus| {
+    let is_complete = |status: &quorate_volume::SegmentStatus| {
         status.scl >= vdl && status.complete.vdl >= vdl && status.trouble.is_none()
     };
-    region.wait_for(is_whole, 'c').await;
+    region.wait_for(is_complete, 'c').await;
     drop(next);
     region.kill('a');
     // Zone b alone is no quorum. So recovery succeeds only if the formerly damaged copy counts again, and has all records.

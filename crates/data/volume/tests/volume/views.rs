@@ -36,7 +36,7 @@ async fn a_view_stays_at_its_point_while_the_writer_goes_on() {
 async fn what_was_acknowledged_is_found_where_nobody_writes_and_nobody_was_told() {
     let mut region = Region::start().await;
     let volume = region.open(1).await.unwrap();
-    let told = blocking(move || {
+    let reported = blocking(move || {
         for page in 0..50 {
             put(&volume, page, b"acknowledged");
         }
@@ -52,7 +52,7 @@ async fn what_was_acknowledged_is_found_where_nobody_writes_and_nobody_was_told(
     assert!(few.to_string().contains("three segments"), "{few}");
     region.revive('c').await;
     let view = region.surviving(7).await.unwrap();
-    assert!(view.at() >= told);
+    assert!(view.at() >= reported);
     blocking(move || {
         for page in 0..50 {
             assert!(starts_with(&view, page, b"acknowledged"));

@@ -182,7 +182,7 @@ impl Forwarder {
         within: Duration,
     ) -> Result<Response<Bytes>, FrontDoorError> {
         parts.headers.remove(http::header::ACCEPT_ENCODING);
-        let asked = async {
+        let request = async {
             let (mut head, body) = self
                 .send(Some(scope), &parts, Outgoing::Whole(body))
                 .await?
@@ -195,7 +195,7 @@ impl Forwarder {
                     .to_bytes(),
             ))
         };
-        tokio::time::timeout(within, asked)
+        tokio::time::timeout(within, request)
             .await
             .map_err(|e| self.failed(&scope.service, &e))?
     }

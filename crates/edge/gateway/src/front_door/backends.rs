@@ -73,7 +73,7 @@ impl Switch {
     }
 
     /// Waits until a client requests a reset of test mode. The API listener's backends are disconnected by then.
-    pub async fn reset_asked(&self) {
+    pub async fn reset_requested(&self) {
         self.reset.notified().await;
     }
 

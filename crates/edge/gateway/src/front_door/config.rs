@@ -13,7 +13,7 @@ pub struct FrontDoorConfig {
     pub listen: SocketAddr,
     /// Whether plain HTTP from other hosts is refused.
     pub tls_required: bool,
-    /// Maximum concurrent connections. Beyond it, an idle connection is evicted for each new one (see `places`).
+    /// Maximum concurrent connections. Beyond it, an idle connection is evicted for each new one (see `slots`).
     pub connections_max: usize,
     /// Maximum size of a request's line and headers.
     pub header_bytes_max: usize,

@@ -18,9 +18,9 @@ use tokio::time::timeout;
 use crate::front_door::backends::{Backends, Switch};
 use crate::front_door::browser::PageBody;
 use crate::front_door::config::FrontDoorConfig;
-use crate::front_door::places::Seat;
 use crate::front_door::reset::{is_reset, reset};
 use crate::front_door::route::ApiRequest;
+use crate::front_door::slots::SlotGuard;
 use crate::front_door::{answer, body, pages};
 
 const REQUEST_ID: &str = "x-amzn-requestid";
@@ -33,19 +33,19 @@ pub(crate) fn reply(response: Response<Bytes>) -> Reply {
 }
 
 /// The state that all connections share.
-pub(crate) struct Hall {
+pub(crate) struct ListenerState {
     pub(crate) config: FrontDoorConfig,
     pub(crate) switch: Arc<Switch>,
     pub(crate) verifier: Verifier,
     pub(crate) bodies: Arc<Semaphore>,
 }
 
-impl Hall {
+impl ListenerState {
     /// Answers one request.
     pub(crate) async fn answer(
         self: Arc<Self>,
         peer: SocketAddr,
-        seat: Arc<Seat>,
+        slot: Arc<SlotGuard>,
         request: Request<Incoming>,
     ) -> Reply {
         let (parts, body) = request.into_parts();
@@ -54,14 +54,14 @@ impl Hall {
         {
             return with_headers(reply(page), &parts, &request_id());
         }
-        let answered = self.through_backends(peer, seat, parts, body).await;
+        let answered = self.through_backends(peer, slot, parts, body).await;
         answered.unwrap_or_else(|error| reply(answer::closing(answer::generic_error("-", &error))))
     }
 
     async fn through_backends(
         self: Arc<Self>,
         peer: SocketAddr,
-        seat: Arc<Seat>,
+        slot: Arc<SlotGuard>,
         parts: Parts,
         body: Incoming,
     ) -> Result<Reply, FrontDoorError> {
@@ -76,7 +76,7 @@ impl Hall {
                 &request_id(),
             ));
         }
-        let answer = async move { self.page_or_call(&backends, peer, &seat, parts, body).await };
+        let answer = async move { self.page_or_call(&backends, peer, &slot, parts, body).await };
         match runtime {
             Some(runtime) => runtime
                 .spawn(answer)
@@ -90,7 +90,7 @@ impl Hall {
         &self,
         backends: &Backends,
         peer: SocketAddr,
-        seat: &Seat,
+        slot: &SlotGuard,
         parts: Parts,
         body: Incoming,
     ) -> Result<Reply, FrontDoorError> {
@@ -111,10 +111,10 @@ impl Hall {
         let request_id = request_id();
         let claimed = Scope::peek(target, &parts.headers);
         let request = ApiRequest {
-            hall: self,
+            state: self,
             peer,
             backends,
-            seat,
+            slot,
             parts: &parts,
             target,
             claimed: claimed.as_ref(),

@@ -18,10 +18,10 @@ mod config;
 mod exchange;
 mod finished;
 mod pages;
-mod places;
 mod reset;
 mod route;
 mod server;
+mod slots;
 mod test_mode;
 mod tls;
 
@@ -35,4 +35,4 @@ pub use pages::MetricsPage;
 pub use quorate_iam::AccessKeyRecord;
 pub use server::FrontDoor;
 pub use test_mode::{KeyReset, RESET_PATH, TestMode};
-pub use tls::{CertificateError, DoorTls};
+pub use tls::{CertificateError, ListenerTls};

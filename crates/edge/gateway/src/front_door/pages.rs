@@ -88,7 +88,7 @@ pub(crate) fn health(is_ready: bool) -> Response<Bytes> {
 const PREFLIGHT_SECONDS: &str = "172800";
 
 /// The response to a CORS preflight. Any origin is allowed, because the actual request must be signed.
-fn preflight(asked: &HeaderMap) -> Response<Bytes> {
+fn preflight(request: &HeaderMap) -> Response<Bytes> {
     let mut response = whole(StatusCode::OK, "text/plain", "");
     allow_origin(response.headers_mut());
     let headers = response.headers_mut();
@@ -102,7 +102,7 @@ fn preflight(asked: &HeaderMap) -> Response<Bytes> {
             header::ACCESS_CONTROL_ALLOW_METHODS,
         ),
     ] {
-        if let Some(value) = asked.get(from) {
+        if let Some(value) = request.get(from) {
             headers.insert(to, value.clone());
         }
     }

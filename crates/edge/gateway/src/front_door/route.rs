@@ -21,19 +21,19 @@ use crate::forward::Outgoing;
 use crate::front_door::answer;
 use crate::front_door::backends::Backends;
 use crate::front_door::body::{self, HeldBody};
-use crate::front_door::exchange::{Hall, Reply, reply};
+use crate::front_door::exchange::{ListenerState, Reply, reply};
 use crate::front_door::finished::{Finished, Panicked};
-use crate::front_door::places::Seat;
+use crate::front_door::slots::SlotGuard;
 use crate::front_door::test_mode::refuse_foreign_pages;
 
 /// Maximum size of a forwarded body that is read for its signature. Lambda takes 50 MB of code in base64.
 const FORWARDED_BYTES_MAX: u32 = 72 << 20;
 
 pub(crate) struct ApiRequest<'a> {
-    pub(crate) hall: &'a Hall,
+    pub(crate) state: &'a ListenerState,
     pub(crate) backends: &'a Backends,
     pub(crate) peer: SocketAddr,
-    pub(crate) seat: &'a Seat,
+    pub(crate) slot: &'a SlotGuard,
     pub(crate) parts: &'a Parts,
     pub(crate) target: &'a str,
     /// The signature scope that the request claims, not yet verified. It decides only how the body is read, and the format of
@@ -65,8 +65,8 @@ impl ApiRequest<'_> {
         match body::read(
             body,
             self.body_bytes_max(),
-            &self.hall.config,
-            &self.hall.bodies,
+            &self.state.config,
+            &self.state.bodies,
         )
         .await
         {
@@ -92,7 +92,7 @@ impl ApiRequest<'_> {
     }
 
     fn body_bytes_max(&self) -> u32 {
-        let config = &self.hall.config;
+        let config = &self.state.config;
         if self
             .claimed
             .is_some_and(|scope| self.backends.forwarder.serves(&scope.service))
@@ -115,13 +115,13 @@ impl ApiRequest<'_> {
             // an empty body.
             return Err(answer::broken_body());
         }
-        let _working = self.seat.work().ok_or_else(answer::too_many_connections)?;
+        let _working = self.slot.work().ok_or_else(answer::too_many_connections)?;
         let checked = caller
             .as_ref()
             .filter(|_| self.backends.test_mode.is_none());
         let secret = checked.map(|admitted| &admitted.caller.key.secret);
         let payload = self
-            .hall
+            .state
             .verifier
             .payload(self.target, &self.parts.headers, secret)?;
         let body = Outgoing::Streamed(body, Box::new(payload));
@@ -161,7 +161,7 @@ impl ApiRequest<'_> {
             // verified.
             return Err(answer::broken_body());
         }
-        let _working = self.seat.work().ok_or_else(answer::too_many_connections)?;
+        let _working = self.slot.work().ok_or_else(answer::too_many_connections)?;
         let call = self.call_of(&admitted, held.bytes.clone());
         let forwarder = &self.backends.forwarder;
         let service = self.backends.services.get(scope.service.as_str());
@@ -247,7 +247,7 @@ impl ApiRequest<'_> {
         };
         let mut found = None;
         let verified = self
-            .hall
+            .state
             .verifier
             .verify(&request, UnixMillis::now(), |id| {
                 found
@@ -315,7 +315,7 @@ impl ApiRequest<'_> {
             drop(held);
             response
         });
-        match tokio::time::timeout(self.hall.config.answer_timeout(), answer).await {
+        match tokio::time::timeout(self.state.config.answer_timeout(), answer).await {
             Ok(Ok(response)) => Ok(response),
             Ok(Err(Panicked)) => {
                 tracing::error!(

@@ -26,9 +26,9 @@ use tokio_util::task::TaskTracker;
 use crate::front_door::answer;
 use crate::front_door::backends::Switch;
 use crate::front_door::config::FrontDoorConfig;
-use crate::front_door::exchange::Hall;
-use crate::front_door::places::{Places, Seat};
-use crate::front_door::tls::{self, DoorTls};
+use crate::front_door::exchange::ListenerState;
+use crate::front_door::slots::{ConnectionSlots, SlotGuard};
+use crate::front_door::tls::{self, ListenerTls};
 
 /// Backoff after `accept` fails, as when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -46,8 +46,8 @@ const REFUSED_BYTES_MAX: u64 = 1 << 20;
 /// The API's listener, bound and not yet served.
 pub struct FrontDoor {
     listener: TcpListener,
-    hall: Hall,
-    tls: DoorTls,
+    state: ListenerState,
+    tls: ListenerTls,
 }
 
 impl FrontDoor {
@@ -60,7 +60,7 @@ impl FrontDoor {
         config.validate().map_err(invalid)?;
         let listener = TcpListener::bind(config.listen).await?;
         let bodies = Arc::new(Semaphore::new(config.bodies_bytes_max as usize));
-        let hall = Hall {
+        let state = ListenerState {
             config,
             switch,
             verifier: Verifier::default(),
@@ -68,14 +68,14 @@ impl FrontDoor {
         };
         Ok(FrontDoor {
             listener,
-            hall,
-            tls: DoorTls::default(),
+            state,
+            tls: ListenerTls::default(),
         })
     }
 
     /// The handle for the listener's TLS certificate. TLS clients wait until one is installed.
     #[must_use]
-    pub fn tls(&self) -> DoorTls {
+    pub fn tls(&self) -> ListenerTls {
         self.tls.clone()
     }
 
@@ -95,11 +95,11 @@ impl FrontDoor {
     async fn accept(self, shutdown: CancellationToken) {
         let FrontDoor {
             listener,
-            hall,
+            state,
             tls,
         } = self;
-        let hall = Arc::new(hall);
-        let places = Places::new(hall.config.connections_max);
+        let state = Arc::new(state);
+        let slots = ConnectionSlots::new(state.config.connections_max);
         let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
         let connections = TaskTracker::new();
         loop {
@@ -110,7 +110,7 @@ impl FrontDoor {
             match accepted {
                 Ok((stream, peer)) => {
                     let tls = tls.clone();
-                    let Some(seat) = places.take(peer.ip()) else {
+                    let Some(slot) = slots.take(peer.ip()) else {
                         tracing::debug!(%peer, "a connection was refused: every connection slot has a request in progress");
                         if let Ok(held) = Arc::clone(&refusals).try_acquire_owned() {
                             connections.spawn(async move {
@@ -124,13 +124,13 @@ impl FrontDoor {
                         }
                         continue;
                     };
-                    let hall = Arc::clone(&hall);
+                    let state = Arc::clone(&state);
                     let shutdown = shutdown.clone();
                     connections.spawn(async move {
-                        let seat = Arc::new(seat);
+                        let slot = Arc::new(slot);
                         tokio::select! {
-                            () = serve(hall, &tls, stream, peer, Arc::clone(&seat), shutdown) => {}
-                            () = seat.is_needed() => {
+                            () = serve(state, &tls, stream, peer, Arc::clone(&slot), shutdown) => {}
+                            () = slot.is_needed() => {
                                 tracing::debug!(%peer, "an idle connection is closed to admit another");
                             }
                         }
@@ -144,7 +144,7 @@ impl FrontDoor {
         }
         drop(listener);
         connections.close();
-        if tokio::time::timeout(hall.config.shutdown_timeout(), connections.wait())
+        if tokio::time::timeout(state.config.shutdown_timeout(), connections.wait())
             .await
             .is_err()
         {
@@ -163,7 +163,7 @@ type Transport = Either<TcpStream, Box<tokio_rustls::server::TlsStream<TcpStream
 async fn open(
     stream: TcpStream,
     peer: SocketAddr,
-    tls: &DoorTls,
+    tls: &ListenerTls,
     within: Duration,
 ) -> Option<Transport> {
     let opened = async {
@@ -185,11 +185,11 @@ async fn open(
 
 /// Serves the requests of one connection.
 async fn serve(
-    hall: Arc<Hall>,
-    tls: &DoorTls,
+    state: Arc<ListenerState>,
+    tls: &ListenerTls,
     stream: TcpStream,
     peer: SocketAddr,
-    seat: Arc<Seat>,
+    slot: Arc<SlotGuard>,
     shutdown: CancellationToken,
 ) {
     let socket = SockRef::from(&stream);
@@ -199,35 +199,36 @@ async fn serve(
     if let Err(error) = tuned {
         tracing::debug!(%peer, %error, "a socket option was refused");
     }
-    let opening = open(stream, peer, tls, hall.config.first_byte_timeout());
+    let opening = open(stream, peer, tls, state.config.first_byte_timeout());
     let Some(stream) = shutdown.run_until_cancelled(opening).await.flatten() else {
         return;
     };
-    if hall.config.tls_required && matches!(&stream, Either::Left(plain) if !tls::is_local(plain)) {
+    if state.config.tls_required && matches!(&stream, Either::Left(plain) if !tls::is_local(plain))
+    {
         return refuse(stream, &tls::required()).await;
     }
     let began = Arc::new(AtomicBool::new(false));
-    let answering = Arc::clone(&hall);
+    let answering = Arc::clone(&state);
     let beginning = Arc::clone(&began);
     let is_secure = matches!(stream, Either::Right(_));
     let service = service_fn(move |mut request: http::Request<_>| {
         if is_secure {
             request.extensions_mut().insert(SecureTransport);
         }
-        let hall = Arc::clone(&answering);
-        let seat = Arc::clone(&seat);
+        let state = Arc::clone(&answering);
+        let slot = Arc::clone(&slot);
         beginning.store(true, Ordering::Relaxed);
         // Boxed so that the connection can be moved, which taking its socket back needs.
         Box::pin(async move {
-            let response = hall.answer(peer, seat, request).await;
+            let response = state.answer(peer, slot, request).await;
             Ok::<_, Infallible>(response)
         })
     });
     let mut connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(hall.config.header_timeout())
-        .max_headers(hall.config.headers_max)
-        .max_buf_size(hall.config.header_bytes_max)
+        .header_read_timeout(state.config.header_timeout())
+        .max_headers(state.config.headers_max)
+        .max_buf_size(state.config.header_bytes_max)
         .serve_connection(TokioIo::new(stream), service);
     let ended = tokio::select! {
         ended = &mut connection => ended,
@@ -262,7 +263,7 @@ async fn refuse(mut stream: Transport, why: &FrontDoorError) {
     );
     let mut whole = head.into_bytes();
     whole.extend_from_slice(&body);
-    let told = async {
+    let reported = async {
         stream.write_all(&whole).await?;
         stream.shutdown().await?;
         tokio::io::copy(
@@ -272,5 +273,5 @@ async fn refuse(mut stream: Transport, why: &FrontDoorError) {
         .await
     };
     // Best effort: the client may be gone, or keep sending.
-    let _ = timeout(REFUSAL_TIMEOUT, told).await;
+    let _ = timeout(REFUSAL_TIMEOUT, reported).await;
 }

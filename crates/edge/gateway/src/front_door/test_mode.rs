@@ -29,8 +29,11 @@ pub type KeyReset =
     Box<dyn Fn(String) -> quorate_base::Boxed<'static, Result<(), String>> + Send + Sync>;
 
 impl TestMode {
-    pub(crate) fn region(&self, asked: &str) -> RegionName {
-        let served = self.regions.iter().find(|region| region.as_str() == asked);
+    pub(crate) fn region(&self, requested: &str) -> RegionName {
+        let served = self
+            .regions
+            .iter()
+            .find(|region| region.as_str() == requested);
         served.unwrap_or(&self.regions[0]).clone()
     }
 }

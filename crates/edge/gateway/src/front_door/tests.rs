@@ -91,14 +91,14 @@ impl MetricsPage for Page {
     }
 }
 
-struct Door {
+struct TestListener {
     at: SocketAddr,
     echo: Arc<Echo>,
     stop: CancellationToken,
     ended: tokio::task::JoinHandle<()>,
 }
 
-async fn door(change: impl FnOnce(&mut FrontDoorConfig)) -> Door {
+async fn start_listener(change: impl FnOnce(&mut FrontDoorConfig)) -> TestListener {
     let mut config = FrontDoorConfig {
         listen: "127.0.0.1:0".parse().unwrap(),
         ..FrontDoorConfig::default()
@@ -112,11 +112,11 @@ async fn door(change: impl FnOnce(&mut FrontDoorConfig)) -> Door {
     let switch = Arc::new(Switch::default());
     switch.connect(backends);
     switch.set_ready();
-    let door = FrontDoor::bind(config, switch).await.unwrap();
-    let at = door.local_addr().unwrap();
+    let listener = FrontDoor::bind(config, switch).await.unwrap();
+    let at = listener.local_addr().unwrap();
     let stop = CancellationToken::new();
-    let ended = tokio::spawn(door.run(stop.clone()));
-    Door {
+    let ended = tokio::spawn(listener.run(stop.clone()));
+    TestListener {
         at,
         echo,
         stop,
@@ -151,7 +151,7 @@ fn signed(service: &str, target: &str, body: &str) -> String {
     )
 }
 
-impl Door {
+impl TestListener {
     async fn open(&self) -> TcpStream {
         TcpStream::connect(self.at).await.unwrap()
     }
@@ -193,8 +193,8 @@ async fn closed(stream: &mut TcpStream) {
 
 #[tokio::test]
 async fn a_signed_request_reaches_its_service() {
-    let door = door(|_| {}).await;
-    let (status, text) = door.ask(&signed("rds", "/?a=b", "Action=X")).await;
+    let listener = start_listener(|_| {}).await;
+    let (status, text) = listener.ask(&signed("rds", "/?a=b", "Action=X")).await;
     assert_eq!(status, StatusCode::OK);
     assert!(
         text.contains("us-east-1 123456789012 /?a=b Action=X"),
@@ -205,42 +205,44 @@ async fn a_signed_request_reaches_its_service() {
 
 #[tokio::test]
 async fn nothing_without_a_good_signature_reaches_a_service() {
-    let door = door(|_| {}).await;
+    let listener = start_listener(|_| {}).await;
     let good = signed("rds", "/", "Action=X");
-    let (status, text) = door.ask(&good.replace("Action=X", "Action=Y")).await;
+    let (status, text) = listener.ask(&good.replace("Action=X", "Action=Y")).await;
     assert_eq!(status, StatusCode::FORBIDDEN);
     assert!(
         text.ends_with("echo refuses: SignatureDoesNotMatch"),
         "{text}"
     );
-    let (_, text) = door.ask(&good.replace("AKIDEXAMPLE", "AKIDOTHER")).await;
+    let (_, text) = listener
+        .ask(&good.replace("AKIDEXAMPLE", "AKIDOTHER"))
+        .await;
     assert!(
         text.ends_with("echo refuses: InvalidClientTokenId"),
         "{text}"
     );
     let unsigned = "POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n";
-    let (status, text) = door.ask(unsigned).await;
+    let (status, text) = listener.ask(unsigned).await;
     assert_eq!(status, StatusCode::FORBIDDEN);
     assert!(
         text.contains("<Code>MissingAuthenticationToken</Code>"),
         "{text}"
     );
     let recognised = "POST / HTTP/1.1\r\nhost: x\r\nx-echo: 1\r\ncontent-length: 0\r\n\r\n";
-    let (status, text) = door.ask(recognised).await;
+    let (status, text) = listener.ask(recognised).await;
     assert_eq!(status, StatusCode::FORBIDDEN);
     assert!(
         text.ends_with("echo refuses: MissingAuthenticationToken"),
         "{text}"
     );
-    assert_eq!(door.echo.calls.load(Ordering::Relaxed), 0);
+    assert_eq!(listener.echo.calls.load(Ordering::Relaxed), 0);
 }
 
 #[tokio::test]
 async fn a_browser_may_ask_whether_a_page_may_call() {
-    let door = door(|_| {}).await;
+    let listener = start_listener(|_| {}).await;
     let preflight = "OPTIONS / HTTP/1.1\r\nhost: x\r\norigin: http://app.example\r\n\
         access-control-request-method: POST\r\naccess-control-request-headers: x-amz-target\r\n\r\n";
-    let (status, text) = door.ask(preflight).await;
+    let (status, text) = listener.ask(preflight).await;
     assert_eq!(status, StatusCode::OK);
     for header in [
         "access-control-allow-origin: *",
@@ -251,41 +253,43 @@ async fn a_browser_may_ask_whether_a_page_may_call() {
         assert!(text.contains(header), "{header} in {text}");
     }
     let call = signed("rds", "/", "").replacen("host:", "origin: http://app.example\r\nhost:", 1);
-    let (status, text) = door.ask(&call).await;
+    let (status, text) = listener.ask(&call).await;
     assert_eq!(status, StatusCode::OK);
     assert!(text.contains("access-control-allow-origin: *"), "{text}");
-    assert_eq!(door.echo.calls.load(Ordering::Relaxed), 1);
+    assert_eq!(listener.echo.calls.load(Ordering::Relaxed), 1);
 }
 
 #[tokio::test]
 async fn a_service_that_is_not_here_is_a_clear_error() {
-    let door = door(|_| {}).await;
-    let (status, text) = door.ask(&signed("s3", "/", "")).await;
+    let listener = start_listener(|_| {}).await;
+    let (status, text) = listener.ask(&signed("s3", "/", "")).await;
     assert_eq!(status, StatusCode::BAD_REQUEST);
     assert!(text.contains("does not offer the service s3"), "{text}");
 }
 
 #[tokio::test]
 async fn local_pages_need_no_signature() {
-    let door = door(|_| {}).await;
+    let listener = start_listener(|_| {}).await;
     for (path, expected) in [
         ("/health", "{\"status\":\"ok\"}"),
         ("/metrics", "quorate_up 1"),
     ] {
-        let (status, text) = door
+        let (status, text) = listener
             .ask(&format!("GET {path} HTTP/1.1\r\nhost: x\r\n\r\n"))
             .await;
         assert_eq!(status, StatusCode::OK);
         assert!(text.contains(expected), "{text}");
     }
-    let (status, _) = door.ask("GET /?Action=X HTTP/1.1\r\nhost: x\r\n\r\n").await;
+    let (status, _) = listener
+        .ask("GET /?Action=X HTTP/1.1\r\nhost: x\r\n\r\n")
+        .await;
     assert_eq!(status, StatusCode::FORBIDDEN);
 }
 
 #[tokio::test]
 async fn pipelined_requests_are_answered_in_order() {
-    let door = door(|_| {}).await;
-    let mut stream = door.open().await;
+    let listener = start_listener(|_| {}).await;
+    let mut stream = listener.open().await;
     let both = signed("rds", "/1", "one") + &signed("rds", "/2", "two");
     stream.write_all(both.as_bytes()).await.unwrap();
     assert!(answer(&mut stream).await.1.ends_with("/1 one"));
@@ -294,158 +298,165 @@ async fn pipelined_requests_are_answered_in_order() {
 
 #[tokio::test]
 async fn a_body_beyond_the_bound_is_refused_announced_or_not() {
-    let door = door(|c| c.body_bytes_max = 1000).await;
+    let listener = start_listener(|c| c.body_bytes_max = 1000).await;
     let announced = "POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 1001\r\n\r\n";
-    assert_eq!(door.ask(announced).await.0, StatusCode::PAYLOAD_TOO_LARGE);
+    assert_eq!(
+        listener.ask(announced).await.0,
+        StatusCode::PAYLOAD_TOO_LARGE
+    );
     let chunk = "a".repeat(1001);
     let chunked = format!(
         "POST / HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n3e9\r\n{chunk}\r\n0\r\n\r\n"
     );
-    assert_eq!(door.ask(&chunked).await.0, StatusCode::PAYLOAD_TOO_LARGE);
+    assert_eq!(
+        listener.ask(&chunked).await.0,
+        StatusCode::PAYLOAD_TOO_LARGE
+    );
 }
 
 #[tokio::test]
 async fn bodies_that_find_no_space_are_put_off() {
-    let door = door(|c| {
+    let listener = start_listener(|c| {
         (c.body_bytes_max, c.bodies_bytes_max) = (1000, 1000);
         c.body_bytes_free = 0;
         c.body_timeout_ms = 300;
     })
     .await;
-    let mut first = door.open().await;
+    let mut first = listener.open().await;
     let wait = signed("rds", "/wait", &"a".repeat(900));
     first.write_all(wait.as_bytes()).await.unwrap();
-    timeout(DEADLINE, door.echo.entered.notified())
+    timeout(DEADLINE, listener.echo.entered.notified())
         .await
         .unwrap();
-    let (status, _) = door.ask(&signed("rds", "/", &"b".repeat(200))).await;
+    let (status, _) = listener.ask(&signed("rds", "/", &"b".repeat(200))).await;
     assert_eq!(status, StatusCode::SERVICE_UNAVAILABLE);
-    door.echo.leave.notify_one();
+    listener.echo.leave.notify_one();
     assert_eq!(answer(&mut first).await.0, StatusCode::OK);
 }
 
 #[tokio::test]
 async fn bodies_that_do_not_end_hold_up_no_others() {
-    let door = door(|c| (c.body_bytes_max, c.bodies_bytes_max) = (1 << 20, 1 << 20)).await;
+    let listener =
+        start_listener(|c| (c.body_bytes_max, c.bodies_bytes_max) = (1 << 20, 1 << 20)).await;
     let mut endless = Vec::new();
     for head in [
         "content-length: 1048576",
         "transfer-encoding: chunked",
         "content-length: 900000",
     ] {
-        let mut stream = door.open().await;
+        let mut stream = listener.open().await;
         let head = format!("POST / HTTP/1.1\r\nhost: x\r\n{head}\r\n\r\n4\r\nbody");
         stream.write_all(head.as_bytes()).await.unwrap();
         endless.push(stream);
     }
     let call = signed("rds", "/", &"b".repeat(100_000));
-    let (status, _) = timeout(DEADLINE / 4, door.ask(&call)).await.unwrap();
+    let (status, _) = timeout(DEADLINE / 4, listener.ask(&call)).await.unwrap();
     assert_eq!(status, StatusCode::OK);
 }
 
 #[tokio::test]
 async fn connections_that_say_nothing_keep_nobody_out() {
-    let door = door(|c| c.connections_max = 8).await;
+    let listener = start_listener(|c| c.connections_max = 8).await;
     // An authenticated connection that is idle between calls, as in a client's pool.
-    let mut pooled = door.open().await;
+    let mut pooled = listener.open().await;
     let call = signed("rds", "/", "Action=X");
     pooled.write_all(call.as_bytes()).await.unwrap();
     assert_eq!(answer(&mut pooled).await.0, StatusCode::OK);
     // A connection with a request in progress.
-    let mut waiting = door.open().await;
+    let mut waiting = listener.open().await;
     let wait = signed("rds", "/wait", "");
     waiting.write_all(wait.as_bytes()).await.unwrap();
-    door.echo.entered.notified().await;
+    listener.echo.entered.notified().await;
     let mut silent = Vec::new();
     for number in 0..40 {
-        let mut stream = door.open().await;
+        let mut stream = listener.open().await;
         if number % 2 == 0 {
             stream.write_all(b"GET /health HTTP/1.1\r\n").await.unwrap();
         }
         silent.push(stream);
     }
     let health = "GET /health HTTP/1.1\r\nhost: x\r\n\r\n";
-    let (status, _) = timeout(DEADLINE / 4, door.ask(health)).await.unwrap();
+    let (status, _) = timeout(DEADLINE / 4, listener.ask(health)).await.unwrap();
     assert_eq!(status, StatusCode::OK);
     pooled.write_all(call.as_bytes()).await.unwrap();
     assert_eq!(answer(&mut pooled).await.0, StatusCode::OK);
-    door.echo.leave.notify_one();
+    listener.echo.leave.notify_one();
     assert_eq!(answer(&mut waiting).await.0, StatusCode::OK);
     closed(&mut silent[0]).await;
 }
 
 #[tokio::test]
 async fn one_more_than_can_be_answered_is_told_at_once() {
-    let door = door(|c| c.connections_max = 2).await;
+    let listener = start_listener(|c| c.connections_max = 2).await;
     let mut answered = Vec::new();
     for _ in 0..2 {
-        let mut stream = door.open().await;
+        let mut stream = listener.open().await;
         let call = signed("rds", "/wait", "");
         stream.write_all(call.as_bytes()).await.unwrap();
-        door.echo.entered.notified().await;
+        listener.echo.entered.notified().await;
         answered.push(stream);
     }
     let call = signed("rds", "/", &"b".repeat(100_000));
-    let (status, body) = timeout(DEADLINE / 4, door.ask(&call)).await.unwrap();
+    let (status, body) = timeout(DEADLINE / 4, listener.ask(&call)).await.unwrap();
     assert_eq!(status, StatusCode::SERVICE_UNAVAILABLE);
     assert!(body.contains("Too many connections"), "{body}");
     for stream in &mut answered {
-        door.echo.leave.notify_one();
+        listener.echo.leave.notify_one();
         assert_eq!(answer(stream).await.0, StatusCode::OK);
     }
 }
 
 #[tokio::test]
 async fn a_connection_whose_first_byte_does_not_come_is_closed() {
-    let door = door(|c| c.first_byte_timeout_ms = 100).await;
-    closed(&mut door.open().await).await;
+    let listener = start_listener(|c| c.first_byte_timeout_ms = 100).await;
+    closed(&mut listener.open().await).await;
 }
 
 #[tokio::test]
 async fn oversized_headers_are_refused() {
-    let door = door(|c| c.header_bytes_max = 8192).await;
+    let listener = start_listener(|c| c.header_bytes_max = 8192).await;
     let long = format!(
         "GET / HTTP/1.1\r\nhost: x\r\na: {}\r\n\r\n",
         "a".repeat(20_000)
     );
-    let (status, _) = door.ask(&long).await;
+    let (status, _) = listener.ask(&long).await;
     assert_eq!(status, StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE);
     let many = format!(
         "GET / HTTP/1.1\r\nhost: x\r\n{}\r\n",
         "a: b\r\n".repeat(200)
     );
-    let (status, _) = door.ask(&many).await;
+    let (status, _) = listener.ask(&many).await;
     assert_eq!(status, StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE);
 }
 
 #[tokio::test]
 async fn slow_clients_are_told_and_closed() {
-    let door = door(|c| (c.header_timeout_ms, c.body_timeout_ms) = (200, 200)).await;
+    let listener = start_listener(|c| (c.header_timeout_ms, c.body_timeout_ms) = (200, 200)).await;
     for begun in [
         "POST / HTTP/1.1\r\nhost: ",
         "POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 5\r\n\r\nab",
     ] {
-        let mut stream = door.open().await;
+        let mut stream = listener.open().await;
         stream.write_all(begun.as_bytes()).await.unwrap();
         let (status, text) = answer(&mut stream).await;
         assert_eq!(status, StatusCode::REQUEST_TIMEOUT);
         assert!(text.contains("<Code>RequestTimeout</Code>"), "{text}");
         closed(&mut stream).await;
     }
-    let mut silent = door.open().await;
+    let mut silent = listener.open().await;
     closed(&mut silent).await;
 }
 
 #[tokio::test]
 async fn malformed_requests_get_a_400() {
-    let door = door(|_| {}).await;
+    let listener = start_listener(|_| {}).await;
     for request in [
         "nonsense\r\n\r\n",
         "GET / HTTP/1.1\r\nbad header\r\n\r\n",
         "POST / HTTP/1.1\r\nhost: x\r\ncontent-length: x\r\n\r\n",
     ] {
         assert_eq!(
-            door.ask(request).await.0,
+            listener.ask(request).await.0,
             StatusCode::BAD_REQUEST,
             "{request}"
         );
@@ -454,8 +465,8 @@ async fn malformed_requests_get_a_400() {
 
 #[tokio::test]
 async fn a_service_that_panics_or_hangs_costs_one_answer() {
-    let door = door(|c| c.answer_timeout_ms = 200).await;
-    let mut stream = door.open().await;
+    let listener = start_listener(|c| c.answer_timeout_ms = 200).await;
+    let mut stream = listener.open().await;
     for (target, expected) in [
         ("/panic", StatusCode::INTERNAL_SERVER_ERROR),
         ("/wait", StatusCode::SERVICE_UNAVAILABLE),
@@ -469,17 +480,17 @@ async fn a_service_that_panics_or_hangs_costs_one_answer() {
 
 #[tokio::test]
 async fn stopping_answers_what_is_under_way() {
-    let door = door(|_| {}).await;
-    let _idle = door.open().await;
-    let mut stream = door.open().await;
+    let listener = start_listener(|_| {}).await;
+    let _idle = listener.open().await;
+    let mut stream = listener.open().await;
     let request = signed("rds", "/wait", "");
     stream.write_all(request.as_bytes()).await.unwrap();
-    timeout(DEADLINE, door.echo.entered.notified())
+    timeout(DEADLINE, listener.echo.entered.notified())
         .await
         .unwrap();
-    door.stop.cancel();
-    door.echo.leave.notify_one();
+    listener.stop.cancel();
+    listener.echo.leave.notify_one();
     assert_eq!(answer(&mut stream).await.0, StatusCode::OK);
-    timeout(DEADLINE, door.ended).await.unwrap().unwrap();
-    assert!(TcpStream::connect(door.at).await.is_err());
+    timeout(DEADLINE, listener.ended).await.unwrap().unwrap();
+    assert!(TcpStream::connect(listener.at).await.is_err());
 }

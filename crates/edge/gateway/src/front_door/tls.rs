@@ -19,7 +19,7 @@ pub(super) const HANDSHAKE: u8 = 0x16;
 
 /// The API listener's replaceable TLS certificate. Clones share it.
 #[derive(Clone, Default)]
-pub struct DoorTls(watch::Sender<Option<TlsAcceptor>>);
+pub struct ListenerTls(watch::Sender<Option<TlsAcceptor>>);
 
 /// Why a certificate cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -38,7 +38,7 @@ pub enum CertificateError {
     Unsupported(rustls::Error),
 }
 
-impl DoorTls {
+impl ListenerTls {
     /// Uses this certificate for new connections. Open ones go on.
     ///
     /// # Errors

@@ -73,7 +73,7 @@ impl Check {
             self.misses = if found { 0 } else { missed };
         }
         self.polls = (self.polls + 1) % POLLS_BETWEEN;
-        tell(&self.names, self.misses < MISSES_MAX);
+        report(&self.names, self.misses < MISSES_MAX);
     }
 
     /// Reconciles the hosts file with the recorded setup. Returns whether the host is set up to resolve the names.
@@ -98,8 +98,8 @@ impl Check {
     }
 }
 
-fn tell(names: &Names, found: bool) {
-    if names.relay.tell_names(found) != found {
+fn report(names: &Names, found: bool) {
+    if names.relay.report_names(found) != found {
         tracing::info!(
             found,
             "this host's ability to resolve endpoint names has changed"
@@ -118,7 +118,7 @@ fn read(note: &Path) -> io::Result<Option<Resolution>> {
 
 /// Tests name resolution through the system resolver.
 async fn finds(names: &Names) -> bool {
-    let (tell, told) = oneshot::channel();
+    let (sender, receiver) = oneshot::channel();
     let probe = names.probe.clone();
     // Resolve on a detached thread: a hung resolver on the blocking pool would keep the runtime from shutting down.
     std::thread::spawn(move || {
@@ -127,8 +127,9 @@ async fn finds(names: &Names) -> bool {
             .map(|all| all.map(|at| at.ip()).collect())
             .unwrap_or_default();
         // Sending fails only if the gateway has stopped waiting.
-        let _ = tell.send(found);
+        let _ = sender.send(found);
     });
-    told.await
+    receiver
+        .await
         .is_ok_and(|found| found.contains(&names.config.listen.ip()))
 }

@@ -54,18 +54,18 @@ impl Names {
         if name == self.probe {
             return Some(self.config.listen.ip());
         }
-        self.told().get(name).copied()
+        self.served().get(name).copied()
     }
 
     /// The DNS names and addresses currently served. They lag by the configured staleness.
-    fn told(&self) -> Addresses {
+    fn served(&self) -> Addresses {
         let seen = self.seen.lock().expect("no holder panics");
-        let newest = seen.iter().rev().find(|(since, _)| self.is_told(*since));
+        let newest = seen.iter().rev().find(|(since, _)| self.is_served(*since));
         newest.map(|(_, names)| names.clone()).unwrap_or_default()
     }
 
     /// Whether a DNS change made at `since` is older than the configured staleness, and so appears in answers.
-    fn is_told(&self, since: Instant) -> bool {
+    fn is_served(&self, since: Instant) -> bool {
         since.elapsed() >= Duration::from_millis(self.config.stale_ms)
     }
 
@@ -76,7 +76,7 @@ impl Names {
             seen.push_back((Instant::now(), names));
         }
         // Drop the versions of the DNS name table that are too old even for deliberately stale answers.
-        while seen.get(1).is_some_and(|(since, _)| self.is_told(*since)) {
+        while seen.get(1).is_some_and(|(since, _)| self.is_served(*since)) {
             seen.pop_front();
         }
     }

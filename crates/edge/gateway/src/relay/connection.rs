@@ -15,17 +15,22 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::relay::cancel::{CANCEL_BYTES_MAX, Opening, classify};
 use crate::relay::config::RelayConfig;
-use crate::relay::follow::Line;
+use crate::relay::follow::EndpointState;
 use crate::relay::pump::{First, pump};
 use crate::relay::slot::{Membership, Slot};
 use crate::relay::stats::add;
 
 /// TCP keepalive probes that may go unanswered.
 const KEEPALIVE_RETRIES: u32 = 3;
-const KNOCK_EVERY: Duration = Duration::from_secs(1);
+const WAKE_EVERY: Duration = Duration::from_secs(1);
 
 /// Relays one client's connection, on a relay thread. `me` is the abort handle of this task.
-pub(crate) async fn carry(line: Arc<Line>, client: StdStream, peer: SocketAddr, me: AbortHandle) {
+pub(crate) async fn carry(
+    line: Arc<EndpointState>,
+    client: StdStream,
+    peer: SocketAddr,
+    me: AbortHandle,
+) {
     let outcome = match TcpStream::from_std(client) {
         Ok(client) => carry_inner(&line, client, &me).await,
         Err(error) => Err(error),
@@ -35,7 +40,11 @@ pub(crate) async fn carry(line: Arc<Line>, client: StdStream, peer: SocketAddr, 
     }
 }
 
-async fn carry_inner(line: &Arc<Line>, mut client: TcpStream, me: &AbortHandle) -> io::Result<()> {
+async fn carry_inner(
+    line: &Arc<EndpointState>,
+    mut client: TcpStream,
+    me: &AbortHandle,
+) -> io::Result<()> {
     let config = &line.shared.config;
     tune(&client, config, 0)?;
     let terminator = line.shared.terminator().clone();
@@ -97,7 +106,7 @@ struct Opened<'a> {
 /// Reads the client's first bytes while connecting to the target. None if the client disconnected, or sent a cancel request,
 /// which has been dispatched.
 async fn open<'a>(
-    line: &'a Arc<Line>,
+    line: &'a Arc<EndpointState>,
     client: &mut TcpStream,
     me: &AbortHandle,
 ) -> io::Result<Option<Opened<'a>>> {
@@ -146,7 +155,10 @@ async fn open<'a>(
 }
 
 /// Connects to the current target, and retries until one accepts.
-async fn connect<'a>(line: &'a Arc<Line>, me: &AbortHandle) -> (TcpStream, Membership<'a>) {
+async fn connect<'a>(
+    line: &'a Arc<EndpointState>,
+    me: &AbortHandle,
+) -> (TcpStream, Membership<'a>) {
     let config = &line.shared.config;
     let slot: &'a Slot = &line.slot;
     let mut targets = slot.subscribe();
@@ -202,9 +214,9 @@ async fn connect<'a>(line: &'a Arc<Line>, me: &AbortHandle) -> (TcpStream, Membe
                             // Report that a client waits for this endpoint's target. Sending fails only if nobody is subscribed.
                             let _ = line
                                 .shared
-                                .knocks
+                                .wakeups
                                 .send((line.region.clone(), line.id.clone()));
-                            tokio::time::sleep(KNOCK_EVERY).await;
+                            tokio::time::sleep(WAKE_EVERY).await;
                         }
                     }
                 };
@@ -218,7 +230,7 @@ async fn connect<'a>(line: &'a Arc<Line>, me: &AbortHandle) -> (TcpStream, Membe
 }
 
 /// Gives a cancel request to its handler, on the runtime that made the relay.
-fn hand_on_cancel(line: &Arc<Line>, packet: &[u8]) {
+fn hand_on_cancel(line: &Arc<EndpointState>, packet: &[u8]) {
     let shared = &line.shared;
     let Some(handler) = shared.cancels.clone() else {
         return;

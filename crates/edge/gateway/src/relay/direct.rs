@@ -21,7 +21,7 @@ use quorate_control::EndpointProtocol;
 use quorate_steering::{Connection, Owner, Steering, connections, cut, find_listener};
 use tokio::sync::watch;
 
-use crate::relay::follow::Line;
+use crate::relay::follow::EndpointState;
 use crate::relay::slot::Targets;
 
 /// Initial backoff for probing a target that does not accept clients. It doubles each time.
@@ -32,7 +32,7 @@ const TAKEN: Duration = Duration::from_millis(50);
 
 /// Has the kernel steer an endpoint's connections straight to its database, until the endpoint is removed. The relay must keep
 /// listening on its address.
-pub(crate) async fn lead(line: &Line) {
+pub(crate) async fn lead(line: &EndpointState) {
     let at = line.at.on(line.shared.config.address);
     let (Some(steering), SocketAddr::V4(at)) = (&line.shared.steering, at) else {
         return;
@@ -60,7 +60,7 @@ struct Leader<'s> {
 }
 
 impl Leader<'_> {
-    async fn follow(&mut self, line: &Line) {
+    async fn follow(&mut self, line: &EndpointState) {
         let mut targets = line.slot.subscribe();
         loop {
             let held = targets.borrow_and_update().clone();
@@ -86,7 +86,7 @@ impl Leader<'_> {
     /// Waits until the endpoint's targets change, or steering to the current one stops working. False if the endpoint is gone.
     async fn stays(
         &self,
-        line: &Line,
+        line: &EndpointState,
         leads: bool,
         targets: &mut watch::Receiver<Targets>,
     ) -> bool {
@@ -95,7 +95,7 @@ impl Leader<'_> {
                 changed = targets.changed() => return changed.is_ok(),
                 // A connection reached the relay although the kernel should steer it to the database, so that server may have
                 // exited.
-                () = line.knock.notified(), if leads => {
+                () = line.wakeup.notified(), if leads => {
                     if !self.steering.leads(self.at) {
                         return true;
                     }
@@ -106,7 +106,7 @@ impl Leader<'_> {
 
     /// Has the kernel steer connections to the database server as soon as that accepts clients. Returns false if they must go
     /// through the relay.
-    async fn lead(&mut self, line: &Line, held: &Targets) -> bool {
+    async fn lead(&mut self, line: &EndpointState, held: &Targets) -> bool {
         let &[target] = held.addresses.as_slice() else {
             return false;
         };
@@ -145,7 +145,7 @@ impl Leader<'_> {
         }
     }
 
-    fn give_up(&self, line: &Line, error: &io::Error) {
+    fn give_up(&self, line: &EndpointState, error: &io::Error) {
         tracing::debug!(endpoint = %line.id, at = %self.at, %error, "connections are relayed for now");
     }
 
@@ -156,7 +156,7 @@ impl Leader<'_> {
     }
 
     /// Cuts the connections that reached a server without the relay.
-    async fn cut(&mut self, line: &Line) {
+    async fn cut(&mut self, line: &EndpointState) {
         self.led.clear();
         let at = self.at;
         let ended = tokio::task::spawn_blocking(move || cut_led(at)).await;

@@ -27,7 +27,7 @@ use crate::relay::slot::{Slot, Targets};
 use crate::relay::stats::{EndpointReport, RelayStats, RelayStatsRead};
 
 /// The capacity of the channel that reports client connections to an endpoint without a server. A lost report is repeated.
-const KNOCKS_MAX: usize = 1_024;
+const WAKEUPS_MAX: usize = 1_024;
 
 /// The state that all endpoints share.
 pub(crate) struct Shared {
@@ -43,18 +43,18 @@ pub(crate) struct Shared {
     pub(crate) steering: Option<Steering>,
     reservations: Reservations,
     terminator: Mutex<Option<Arc<dyn Terminator>>>,
-    lines: Mutex<BTreeMap<(RegionName, String), Arc<Line>>>,
+    lines: Mutex<BTreeMap<(RegionName, String), Arc<EndpointState>>>,
     /// A counter that is incremented whenever an endpoint is added, removed or moved.
     changes: watch::Sender<u64>,
     /// Broadcasts the endpoints at which a client is waiting because no database serves them.
-    pub(crate) knocks: broadcast::Sender<(RegionName, String)>,
+    pub(crate) wakeups: broadcast::Sender<(RegionName, String)>,
     /// Whether the API reports endpoints by DNS name instead of IP address.
-    tells_names: AtomicBool,
+    reports_names: AtomicBool,
     stop: CancellationToken,
 }
 
 /// The relay's state for one database endpoint.
-pub(crate) struct Line {
+pub(crate) struct EndpointState {
     pub(crate) region: RegionName,
     pub(crate) id: String,
     pub(crate) at: EndpointAddress,
@@ -64,7 +64,7 @@ pub(crate) struct Line {
     /// Whether the kernel steered connections straight to the database, bypassing the relay.
     pub(crate) leads: AtomicBool,
     /// Notified of each connection that reaches the relay, although the kernel should steer it straight to the database.
-    pub(crate) knock: Notify,
+    pub(crate) wakeup: Notify,
     pub(crate) places: Arc<Semaphore>,
     pub(crate) shared: Arc<Shared>,
 }
@@ -106,8 +106,8 @@ impl Relay {
             lines: Mutex::default(),
             terminator: Mutex::default(),
             changes: watch::Sender::default(),
-            knocks: broadcast::Sender::new(KNOCKS_MAX),
-            tells_names: AtomicBool::new(false),
+            wakeups: broadcast::Sender::new(WAKEUPS_MAX),
+            reports_names: AtomicBool::new(false),
             stop: shutdown,
         };
         Ok(Relay {
@@ -173,8 +173,8 @@ impl Relay {
     /// Subscribes to reports of endpoints at which a connection finds no database server. A waiting connection is reported every
     /// second.
     #[must_use]
-    pub fn knocks(&self) -> broadcast::Receiver<(RegionName, String)> {
-        self.shared.knocks.subscribe()
+    pub fn wakeups(&self) -> broadcast::Receiver<(RegionName, String)> {
+        self.shared.wakeups.subscribe()
     }
 
     /// Registers the handler for endpoints that the gateway serves itself, such as DB proxies. Call it before `follow`.
@@ -183,11 +183,11 @@ impl Relay {
     }
 
     /// Reports that a DB proxy's client is waiting for an endpoint to get a database server.
-    pub fn knock(&self, region: &RegionName, endpoint: &str) {
+    pub fn wake(&self, region: &RegionName, endpoint: &str) {
         // Sending fails only if nobody is subscribed.
         let _ = self
             .shared
-            .knocks
+            .wakeups
             .send((region.clone(), endpoint.to_owned()));
     }
 
@@ -213,8 +213,10 @@ impl Relay {
 
     /// Sets whether clients get DNS names instead of addresses. Returns the previous setting.
     #[must_use]
-    pub fn tell_names(&self, tell: bool) -> bool {
-        self.shared.tells_names.swap(tell, Ordering::Relaxed)
+    pub fn report_names(&self, is_enabled: bool) -> bool {
+        self.shared
+            .reports_names
+            .swap(is_enabled, Ordering::Relaxed)
     }
 
     /// The counters of all endpoints together.
@@ -227,7 +229,7 @@ impl Relay {
     #[must_use]
     pub fn endpoints(&self) -> Vec<EndpointReport> {
         let lines = self.shared.lines();
-        let report = |line: &Arc<Line>| {
+        let report = |line: &Arc<EndpointState>| {
             let targets = line.slot.targets();
             EndpointReport {
                 region: line.region.clone(),
@@ -267,8 +269,10 @@ impl EndpointPorts for Relay {
     }
 
     fn name(&self, region: &RegionName, endpoint: &str) -> Option<String> {
-        let tells = self.shared.tells_names.load(Ordering::Relaxed);
-        tells.then(|| endpoint_name(region, endpoint)).flatten()
+        let reports_names = self.shared.reports_names.load(Ordering::Relaxed);
+        reports_names
+            .then(|| endpoint_name(region, endpoint))
+            .flatten()
     }
 }
 
@@ -279,7 +283,9 @@ impl Shared {
             .expect("no holder of the lock panics")
     }
 
-    fn lines(&self) -> std::sync::MutexGuard<'_, BTreeMap<(RegionName, String), Arc<Line>>> {
+    fn lines(
+        &self,
+    ) -> std::sync::MutexGuard<'_, BTreeMap<(RegionName, String), Arc<EndpointState>>> {
         self.lines.lock().expect("no holder of the lock panics")
     }
 
@@ -333,7 +339,7 @@ impl Shared {
         }
     }
 
-    fn turn(&self, line: &Line, targets: Targets) {
+    fn turn(&self, line: &EndpointState, targets: Targets) {
         let before = line.slot.targets();
         let cut = line.slot.set(targets.clone());
         self.stats.cuts.fetch_add(cut as u64, Ordering::Relaxed);
@@ -350,7 +356,7 @@ impl Shared {
         }
     }
 
-    fn end(&self, line: &Line, why: &str) {
+    fn end(&self, line: &EndpointState, why: &str) {
         let cut = line.slot.close();
         self.stats.cuts.fetch_add(cut as u64, Ordering::Relaxed);
         tracing::info!(endpoint = %line.id, region = %line.region, cut, "{why}");
@@ -361,10 +367,10 @@ impl Shared {
         (region, id): &(RegionName, String),
         record: Endpoint,
         targets: Targets,
-    ) -> Arc<Line> {
+    ) -> Arc<EndpointState> {
         let slot = Slot::new(targets, self.stop.child_token());
         slot.set_cluster(record.cluster);
-        let line = Arc::new(Line {
+        let line = Arc::new(EndpointState {
             region: region.clone(),
             id: id.clone(),
             at: record.at,
@@ -372,7 +378,7 @@ impl Shared {
             slot,
             listening: AtomicBool::new(false),
             leads: AtomicBool::new(false),
-            knock: Notify::new(),
+            wakeup: Notify::new(),
             places: Arc::new(Semaphore::new(self.config.connections_max)),
             shared: Arc::clone(self),
         });

@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::relay::connection::carry;
 use crate::relay::direct::lead;
-use crate::relay::follow::Line;
+use crate::relay::follow::EndpointState;
 use crate::relay::ports::bind;
 use crate::relay::stats::add;
 
@@ -27,7 +27,7 @@ const FILES_OF_TERMINATED: usize = 1;
 
 /// Accepts an endpoint's connections until the endpoint is removed. `reserved` is the listener that was bound when its port was
 /// reserved.
-pub(crate) async fn listen(line: Arc<Line>, reserved: Option<StdListener>) {
+pub(crate) async fn listen(line: Arc<EndpointState>, reserved: Option<StdListener>) {
     let reserved = reserved.and_then(|held| TcpListener::from_std(held).ok());
     let listener = match reserved {
         Some(listener) => listener,
@@ -51,12 +51,12 @@ pub(crate) async fn listen(line: Arc<Line>, reserved: Option<StdListener>) {
     );
 }
 
-async fn take_all(line: &Arc<Line>, listener: &TcpListener) {
+async fn take_all(line: &Arc<EndpointState>, listener: &TcpListener) {
     loop {
         match listener.accept().await {
             Ok((client, peer)) => {
                 if line.leads.load(Ordering::Relaxed) {
-                    line.knock.notify_one();
+                    line.wakeup.notify_one();
                 }
                 if let Err(error) = hand_over(line, client, peer) {
                     tracing::debug!(endpoint = %line.id, %peer, %error, "connection refused");
@@ -74,7 +74,7 @@ async fn take_all(line: &Arc<Line>, listener: &TcpListener) {
 const WARN_AFTER_TRIES: u32 = 3;
 
 /// Binds the endpoint's address, retrying with backoff while it is in use.
-async fn bind_at_last(line: &Line) -> TcpListener {
+async fn bind_at_last(line: &EndpointState) -> TcpListener {
     let config = &line.shared.config;
     let pause_max = Duration::from_millis(config.bind_pause_max_ms).max(BIND_PAUSE);
     let mut pause = BIND_PAUSE;
@@ -105,7 +105,7 @@ async fn bind_at_last(line: &Line) -> TcpListener {
 }
 
 /// Moves an accepted connection to one of the relay threads.
-fn hand_over(line: &Arc<Line>, client: TcpStream, peer: SocketAddr) -> io::Result<()> {
+fn hand_over(line: &Arc<EndpointState>, client: TcpStream, peer: SocketAddr) -> io::Result<()> {
     let shared = &line.shared;
     let config = &shared.config;
     let terminator = shared.terminator().clone().filter(|it| it.serves(&line.id));
@@ -138,16 +138,16 @@ fn hand_over(line: &Arc<Line>, client: TcpStream, peer: SocketAddr) -> io::Resul
         line: Arc::clone(line),
         _place: place,
     };
-    let (tell, told) = oneshot::channel();
+    let (sender, receiver) = oneshot::channel();
     let task = shared.lanes.pick().spawn(async move {
         // Move the connection counter's guard into the task, so that it is released however the task ends.
         let open = open;
-        if let Ok(me) = told.await {
+        if let Ok(me) = receiver.await {
             carry(Arc::clone(&open.line), client, peer, me).await;
         }
     });
     // This send cannot fail: the task waits for its own abort handle before it does anything.
-    let _ = tell.send(task.abort_handle());
+    let _ = sender.send(task.abort_handle());
     Ok(())
 }
 
@@ -166,7 +166,7 @@ fn refusal(protocol: EndpointProtocol) -> &'static [u8] {
 /// Counts a connection as open for as long as it lives.
 struct Open {
     files: usize,
-    line: Arc<Line>,
+    line: Arc<EndpointState>,
     _place: OwnedSemaphorePermit,
 }
 

@@ -59,7 +59,7 @@ async fn asks(target: SocketAddr) -> io::Result<bool> {
     stream.write_all(GREETING).await?;
     let mut answer = Vec::with_capacity(ANSWER_BYTES_MAX);
     while answer.len() < ANSWER_BYTES_MAX {
-        if answer.first().is_some_and(|kind| *kind != b'E') || is_whole(&answer) {
+        if answer.first().is_some_and(|kind| *kind != b'E') || is_complete(&answer) {
             return Ok(!answer.windows(NOT_NOW.len()).any(|part| part == NOT_NOW));
         }
         if stream.read_buf(&mut answer).await? == 0 {
@@ -70,7 +70,7 @@ async fn asks(target: SocketAddr) -> io::Result<bool> {
 }
 
 /// Whether a server's message is complete, according to its length field.
-fn is_whole(answer: &[u8]) -> bool {
+fn is_complete(answer: &[u8]) -> bool {
     let length = answer.get(1..5).and_then(|bytes| bytes.try_into().ok());
     length.is_some_and(|bytes| answer.len() > u32::from_be_bytes(bytes) as usize)
 }

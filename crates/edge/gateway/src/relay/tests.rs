@@ -160,10 +160,10 @@ impl World {
 
 /// Accepts connections as a mock PostgreSQL server, filtering out the relay's readiness probes.
 fn sessions(database: TcpListener) -> mpsc::UnboundedReceiver<TcpStream> {
-    let (tell, told) = mpsc::unbounded_channel();
+    let (sender, receiver) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = database.accept().await {
-            let tell = tell.clone();
+            let sender = sender.clone();
             tokio::spawn(async move {
                 let mut first = [0; GREETING.len()];
                 let seen = stream.peek(&mut first).await.unwrap_or_default();
@@ -171,12 +171,12 @@ fn sessions(database: TcpListener) -> mpsc::UnboundedReceiver<TcpStream> {
                     // The prober may have disconnected.
                     let _ = stream.write_all(b"R\0\0\0\x17").await;
                 } else if seen > 0 {
-                    let _ = tell.send(stream);
+                    let _ = sender.send(stream);
                 }
             });
         }
     });
-    told
+    receiver
 }
 
 async fn until(what: &str, holds: impl Fn() -> bool) {
@@ -377,8 +377,8 @@ async fn a_session_connects_only_after_postgresql_has_recovered() {
 
 #[tokio::test]
 async fn a_cancel_request_goes_to_its_handler_and_not_to_the_database() {
-    let (tell, mut told) = mpsc::unbounded_channel();
-    let world = world(|_| {}, Some(Arc::new(Cancels(tell))));
+    let (sender, mut receiver) = mpsc::unbounded_channel();
+    let world = world(|_| {}, Some(Arc::new(Cancels(sender))));
     let (port, database) = world.endpoint(EndpointProtocol::Postgres).await;
     let packet = [0, 0, 0, 16, 4, 210, 22, 46, 0, 0, 1, 2, 3, 4, 5, 6];
     let mut canceller = client(port).await;
@@ -386,7 +386,7 @@ async fn a_cancel_request_goes_to_its_handler_and_not_to_the_database() {
     for part in packet.chunks(5) {
         canceller.write_all(part).await.unwrap();
     }
-    let delivered = timeout(DEADLINE, told.recv()).await.unwrap().unwrap();
+    let delivered = timeout(DEADLINE, receiver.recv()).await.unwrap().unwrap();
     let target = database.local_addr().unwrap();
     assert_eq!(
         delivered,
@@ -444,7 +444,7 @@ async fn a_configuration_endpoint_tells_the_nodes_and_carries_the_rest() {
     let world = world(|_| {}, None);
     let (port, node) = world.endpoint(EndpointProtocol::Memcached).await;
     let at = node.local_addr().unwrap();
-    let tell = async |version| {
+    let report = async |version| {
         let endpoint = Endpoint {
             at: port.into(),
             targets: vec![at],
@@ -463,15 +463,15 @@ async fn a_configuration_endpoint_tells_the_nodes_and_carries_the_rest() {
             .await
             .unwrap();
     };
-    tell(1).await;
+    report(1).await;
     let mut client = client(port).await;
     let mut server = accepted(&node).await;
     for version in [1, 2] {
-        tell(version).await;
+        report(version).await;
         let body = format!("{version}\n{0}|{0}|{1}\n", at.ip(), at.port());
         let answer = format!("CONFIG cluster 0 {}\r\n{body}\r\nEND\r\n", body.len());
         // The relay picks up the record asynchronously, so poll until it has.
-        let told = async {
+        let reported = async {
             loop {
                 client
                     .write_all(b"get a\r\nconfig get cluster\r\n")
@@ -487,6 +487,6 @@ async fn a_configuration_endpoint_tells_the_nodes_and_carries_the_rest() {
                 }
             }
         };
-        timeout(DEADLINE, told).await.unwrap();
+        timeout(DEADLINE, reported).await.unwrap();
     }
 }

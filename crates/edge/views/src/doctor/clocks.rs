@@ -21,7 +21,7 @@ const AHEAD_MAX: Duration = Duration::from_secs(300);
 const REMEDY: &str = "Synchronise the clock, as with `sudo timedatectl set-ntp true`.";
 
 /// Registers the RPC handler that reports a node's time.
-pub fn tell_time(router: &mut Router) {
+pub fn serve_time(router: &mut Router) {
     router.on(TIME, |_, (): ()| {
         std::future::ready(Ok(UnixMillis::of_host()))
     });
@@ -56,10 +56,10 @@ pub(super) fn own_clock(past: &[&Path]) -> Finding {
 
 /// Whether systemd reports the clock as synchronized. None on hosts without systemd, such as containers.
 fn is_synchronised() -> Option<bool> {
-    let asked = Command::new("timedatectl")
+    let call = Command::new("timedatectl")
         .args(["show", "--property=NTPSynchronized", "--value"])
         .output();
-    let answer = asked.ok().filter(|answer| answer.status.success())?;
+    let answer = call.ok().filter(|answer| answer.status.success())?;
     Some(answer.stdout.starts_with(b"yes"))
 }
 
@@ -68,10 +68,10 @@ pub(super) async fn node_clocks(caller: &Caller, nodes: &[NodeStatus]) -> Findin
     let mut apart = Vec::new();
     for node in nodes.iter().filter(|node| node.alive) {
         let before = UnixMillis::now();
-        let asked = Instant::now();
+        let sent_at = Instant::now();
         let answer = caller.call(&node.node, node.address, TIME, &(), ANSWER_TIMEOUT);
         let answer = answer.await.ok();
-        let ms = answer.map(|theirs| apart_ms(before, asked.elapsed(), theirs));
+        let ms = answer.map(|theirs| apart_ms(before, sent_at.elapsed(), theirs));
         apart.push((node.node.clone(), ms));
     }
     assess(&apart)
@@ -86,8 +86,8 @@ fn apart_ms(before: UnixMillis, took: Duration, theirs: UnixMillis) -> u64 {
 
 fn assess(apart: &[(NodeId, Option<u64>)]) -> Finding {
     const CHECK: &str = "node clocks";
-    let told = apart.iter().filter_map(|(node, ms)| Some(((*ms)?, node)));
-    match told.clone().max() {
+    let reported = apart.iter().filter_map(|(node, ms)| Some(((*ms)?, node)));
+    match reported.clone().max() {
         Some((ms, node)) if ms > APART_MS_MAX => {
             let found = format!(
                 "The clock of {node} differs from this host's by {} s.",
@@ -99,7 +99,7 @@ fn assess(apart: &[(NodeId, Option<u64>)]) -> Finding {
             CHECK,
             format!(
                 "{} of {} nodes told their time. None is more than a second off.",
-                told.count(),
+                reported.count(),
                 apart.len()
             ),
         ),

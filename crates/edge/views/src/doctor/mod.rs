@@ -15,7 +15,7 @@ mod privileges;
 mod root_key;
 mod tls;
 
-pub use clocks::tell_time;
+pub use clocks::serve_time;
 pub use engines::{aurora, engines};
 pub use examination::examine;
 pub use finding::{Finding, Level};

@@ -122,7 +122,7 @@ impl ProtectionWatch {
         if resource.kind == "cache" {
             let cache = self.catalog.view().read::<Cache>(&resource.id)?;
             return Ok(cache.iter().fold(txn, |txn, it| {
-                quorate_elasticache::events::tell(txn, now, &it.id, &it.record, message)
+                quorate_elasticache::events::add_event(txn, now, &it.id, &it.record, message)
             }));
         }
         let event_of = if resource.kind == "db-cluster" {

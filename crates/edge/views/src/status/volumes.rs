@@ -256,12 +256,12 @@ fn survey(id: &str, cluster: &Cluster, volume: &Volume, sessions: &Sessions) -> 
 /// The reports of live nodes on a volume.
 fn reports<'a>(resource_id: &str, sessions: &'a Sessions) -> Vec<(&'a NodeId, VolumeReport)> {
     let key = VolumeReport::key(resource_id);
-    let told = |session: &'a Session| {
+    let reported = |session: &'a Session| {
         let bytes = session.observed.get(&key)?;
         Some((&session.node, serde_json::from_slice(bytes).ok()?))
     };
     let alive = sessions.sessions.iter().filter(|session| session.alive);
-    alive.filter_map(told).collect()
+    alive.filter_map(reported).collect()
 }
 
 fn group_status(
@@ -347,7 +347,7 @@ mod tests {
         }
     }
 
-    fn told(copies: [(u32, u64); 2]) -> VolumeReport {
+    fn volume_report(copies: [(u32, u64); 2]) -> VolumeReport {
         let segment = |(copy, scl)| SegmentReport {
             log_only: false,
             group: GroupIndex(0),
@@ -382,8 +382,8 @@ mod tests {
         let a = node('a');
         let b = node('b');
         let reports = [
-            (&a, told([(0, 100), (1, 90)])),
-            (&b, told([(2, 100), (3, 100)])),
+            (&a, volume_report([(0, 100), (1, 90)])),
+            (&b, volume_report([(2, 100), (3, 100)])),
         ];
         let found = group_status(GroupIndex(0), &group(), Some(Lsn(100)), &reports);
         let rows = found.segments.iter();

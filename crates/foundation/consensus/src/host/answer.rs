@@ -202,7 +202,7 @@ impl Cell {
                     Answer::Refused(String::from("this replica follows another leader"))
                 }
             }
-            Ask::Yield(to) => self.answer_heir(to),
+            Ask::Yield(to) => self.answer_successor(to),
             Ask::Campaign => {
                 let cell = self.clone();
                 tokio::spawn(async move {
@@ -305,14 +305,14 @@ impl Cell {
 
     /// Handles a request to hand leadership to a nearly caught-up voter. The leader stops accepting commands, and grants its vote
     /// once that voter has the whole log.
-    fn answer_heir(&self, heir: Voter) -> Answer {
+    fn answer_successor(&self, successor: Voter) -> Answer {
         if self.server().borrow().state != ServerState::Leader {
             return Answer::Done;
         }
         let progress = self.progress();
-        let matched = progress.matched.get(&heir.id()).copied().unwrap_or(0);
+        let matched = progress.matched.get(&successor.id()).copied().unwrap_or(0);
         if matched + CAUGHT_UP_WITHIN >= progress.last && self.leading().is_ok() {
-            self.give_way(Some(heir));
+            self.give_way(Some(successor));
         }
         Answer::Vote(VoteResponse {
             vote: self.log.vote(),

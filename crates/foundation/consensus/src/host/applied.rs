@@ -124,7 +124,7 @@ pub(crate) struct Applied {
     pub(crate) machine: Arc<dyn DurableMachine>,
     pub(crate) log: GroupLog,
     pub(crate) mark: Mark,
-    pub(crate) told: Arc<watch::Sender<Option<LogId>>>,
+    pub(crate) notifier: Arc<watch::Sender<Option<LogId>>>,
     pub(crate) poison: Arc<Poison>,
     pub(crate) pace: Arc<FlushPace>,
     pub(crate) follower_delay: Duration,
@@ -214,7 +214,7 @@ impl RaftStateMachine<Types> for Applied {
             .check()
             .and_then(|()| self.apply_now(&entries))
             .map_err(|e| self.machine_failed(&e))?;
-        self.told.send_replace(self.mark.last);
+        self.notifier.send_replace(self.mark.last);
         Ok(answers)
     }
 
@@ -260,7 +260,7 @@ impl RaftStateMachine<Types> for Applied {
             .and_then(|dropped| dropped)
             .map_err(|e| self.machine_failed(&e))?;
         self.mark = mark;
-        self.told.send_replace(self.mark.last);
+        self.notifier.send_replace(self.mark.last);
         Ok(())
     }
 

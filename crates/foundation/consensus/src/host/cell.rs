@@ -239,7 +239,7 @@ impl Cell {
     }
 
     /// Triggers an openraft heartbeat, which tells each follower the commit index.
-    pub(crate) async fn tell_followers(&self) {
+    pub(crate) async fn notify_followers(&self) {
         // This fails only if the replica has stopped.
         let _ = self.raft.trigger().heartbeat().await;
     }
@@ -252,7 +252,7 @@ impl Cell {
         }
         self.probe.want();
         let cell = self.clone();
-        tokio::spawn(async move { cell.tell_followers().await });
+        tokio::spawn(async move { cell.notify_followers().await });
     }
 
     /// Prevents log truncation until the returned guard is dropped.
@@ -278,8 +278,8 @@ impl Cell {
                 continue;
             }
             let post = self.hub.post(&voter);
-            let told = post.ask(self.id, Ask::Campaign);
-            if let Ok(Ok(Answer::Done)) = tokio::time::timeout(WAIT, told).await {
+            let reported = post.ask(self.id, Ask::Campaign);
+            if let Ok(Ok(Answer::Done)) = tokio::time::timeout(WAIT, reported).await {
                 return;
             }
         }

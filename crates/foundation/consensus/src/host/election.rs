@@ -33,14 +33,14 @@ pub(crate) struct Patience {
     pub(crate) restart: Duration,
 }
 
-/// Decides whether this replica starts an election. `asked` is when it last started one.
+/// Decides whether this replica starts an election. `sent_at` is when it last started one.
 pub(crate) fn decide_to_campaign(
     seen: &Seen,
-    asked: BootTime,
+    sent_at: BootTime,
     patience: Patience,
     now: BootTime,
 ) -> bool {
-    let past = |since: BootTime, wait: Duration| now.since(since.max(asked)) >= wait;
+    let past = |since: BootTime, wait: Duration| now.since(since.max(sent_at)) >= wait;
     match seen {
         Seen::NotMine => false,
         Seen::Nobody { since } | Seen::Leaving { since } => past(*since, patience.silence),

@@ -22,7 +22,7 @@ impl Faults {
     }
 
     /// Restores all network links that were cut.
-    pub fn mend(&self) {
+    pub fn heal(&self) {
         self.cut.lock().expect("no holder panics").clear();
     }
 

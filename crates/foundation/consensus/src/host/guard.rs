@@ -69,12 +69,12 @@ impl Guard {
         wait
     }
 
-    /// Extends this leader's read lease, after a quorum confirmed the request that it sent at `asked`.
-    pub(crate) fn extend_lease(&mut self, leader: LeaderId, asked: BootTime) {
+    /// Extends this leader's read lease, after a quorum confirmed the request that it sent at `sent_at`.
+    pub(crate) fn extend_lease(&mut self, leader: LeaderId, sent_at: BootTime) {
         if self.following != Some(leader) {
             return;
         }
-        let until = asked + LEASE;
+        let until = sent_at + LEASE;
         match &mut self.lease {
             Some((holder, end)) if *holder == leader => *end = (*end).max(until),
             lease => *lease = Some((leader, until)),

@@ -312,9 +312,9 @@ impl HostedGroup {
         cell.give_way(None);
         let matched = self.progress().matched;
         let furthest = voters.iter().max_by_key(|v| matched.get(&v.id()));
-        if let Some(heir) = furthest {
+        if let Some(successor) = furthest {
             // Best effort: if the successor misses this request, a normal election follows a second later.
-            let _ = cell.hub.post(heir).ask(cell.id, Ask::Campaign).await;
+            let _ = cell.hub.post(successor).ask(cell.id, Ask::Campaign).await;
         }
     }
 
@@ -333,8 +333,8 @@ impl HostedGroup {
     /// `Unavailable` when the voter is unknown or does not answer.
     pub async fn call_to_lead(&self, to: VoterId, timeout: Duration) -> Result<bool, GroupError> {
         let unknown = || GroupError::Unavailable(format!("voter {to} is not in the group"));
-        let heir = self.member(to).ok_or_else(unknown)?;
-        let post = self.cell.hub.post(&heir);
+        let successor = self.member(to).ok_or_else(unknown)?;
+        let post = self.cell.hub.post(&successor);
         match tokio::time::timeout(timeout, post.ask(self.cell.id, Ask::Campaign)).await {
             Ok(Ok(answer)) => Ok(matches!(answer, Answer::Done)),
             Ok(Err(e)) => Err(GroupError::Unavailable(e.to_string())),

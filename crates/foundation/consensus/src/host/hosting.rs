@@ -286,7 +286,7 @@ impl Host {
             machine: machine.clone(),
             log: log.clone(),
             mark,
-            told: applied.clone(),
+            notifier: applied.clone(),
             poison: self.poison.clone(),
             pace: pace.clone(),
             follower_delay: self.config.follower_delay,
@@ -433,7 +433,7 @@ fn open_replica(
         // A snapshot that cannot be installed is not fatal if the old state is intact: the leader will send another.
         tracing::error!(group = %id, error = %e, "a stored snapshot cannot be loaded");
     }
-    if !machine.is_whole() {
+    if !machine.is_complete() {
         let why = "its state was discarded for a snapshot that cannot be loaded";
         return Err(unavailable(why));
     }

@@ -22,7 +22,7 @@ pub trait DurableMachine: Send + Sync + 'static {
 
     /// Whether the state machine has a valid state, even an empty one. False while `read_snapshot` replaces it, and after a crash
     /// during that.
-    fn is_whole(&self) -> bool;
+    fn is_complete(&self) -> bool;
 
     /// Applies commands in order, atomically together with `mark`, the applied position; one answer per command. Not synced.
     /// Called with no command when only the mark moves. Runs on an async thread: it must not wait long.

@@ -18,7 +18,7 @@ use crate::host::config::{
 };
 use crate::host::log::GroupLog;
 use crate::host::messages::{Answer, Ask};
-use crate::host::post::{Hub, Post};
+use crate::host::post::{Hub, PeerClient};
 use crate::host::send_snapshot::SnapshotSender;
 use crate::host::types::{
     AppendRequest, AppendResponse, GroupId, Types, Vote, VoteRequest, VoteResponse,
@@ -48,7 +48,7 @@ pub(crate) struct Network {
 /// One group's client for one peer.
 pub(crate) struct Peer {
     hub: Arc<Hub>,
-    post: Arc<Post>,
+    post: Arc<PeerClient>,
     silence: Duration,
     log: GroupLog,
     first_election: Arc<FirstElection>,

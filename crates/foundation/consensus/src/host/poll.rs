@@ -58,7 +58,7 @@ pub(crate) struct LeaderWatch {
     /// The Raft vote found on disk at startup, while its leader is not yet known to be alive. Cleared once any leader is heard
     /// from, or once that leader's host sends this host a snapshot.
     remembered: Option<Vote>,
-    asked: BootTime,
+    sent_at: BootTime,
     /// Whether another voter was found to have a longer log since this replica last campaigned.
     outranked: bool,
     patience: Patience,
@@ -85,7 +85,7 @@ impl LeaderWatch {
             since: BootTime::now(),
             followed: None,
             remembered: Some(stored_vote),
-            asked: BootTime::default(),
+            sent_at: BootTime::default(),
             outranked: false,
             patience: Patience {
                 silence: Duration::ZERO,
@@ -156,10 +156,10 @@ impl LeaderWatch {
             self.quick_tries = 0;
             self.draw_patience();
         }
-        if !decide_to_campaign(&seen, self.asked, self.patience, now) {
+        if !decide_to_campaign(&seen, self.sent_at, self.patience, now) {
             return Action::Rest;
         }
-        self.asked = now;
+        self.sent_at = now;
         self.quick_tries = match seen {
             // Allow quick retries: other replicas campaign too when a leader dies, and votes may be split.
             Seen::Leader { gone: Some(_), .. } => SUCCEED_TRIES,

@@ -59,7 +59,7 @@ pub(crate) struct Hub {
     pub(crate) counters: Counters,
     /// After a peer has been silent for this long, it is sent only vote requests and heartbeats.
     pub(crate) silence: Duration,
-    posts: Mutex<BTreeMap<VoterId, Arc<Post>>>,
+    posts: Mutex<BTreeMap<VoterId, Arc<PeerClient>>>,
 }
 
 impl Hub {
@@ -87,13 +87,13 @@ impl Hub {
     }
 
     /// The client for a voter; made when there is none, or when its address changed.
-    pub(crate) fn post(self: &Arc<Self>, voter: &Voter) -> Arc<Post> {
+    pub(crate) fn post(self: &Arc<Self>, voter: &Voter) -> Arc<PeerClient> {
         let mut posts = self.posts.lock().expect("no holder panics");
         let kept = posts.get(&voter.id()).filter(|post| post.peer == *voter);
         if let Some(post) = kept {
             return post.clone();
         }
-        let post = Arc::new(Post {
+        let post = Arc::new(PeerClient {
             hub: Arc::downgrade(self),
             peer: voter.clone(),
             queue: Mutex::default(),
@@ -104,12 +104,12 @@ impl Hub {
         post
     }
 
-    pub(crate) fn known(&self, id: VoterId) -> Option<Arc<Post>> {
+    pub(crate) fn known(&self, id: VoterId) -> Option<Arc<PeerClient>> {
         let posts = self.posts.lock().expect("no holder panics");
         posts.get(&id).cloned()
     }
 
-    pub(crate) fn posts(&self) -> Vec<Arc<Post>> {
+    pub(crate) fn posts(&self) -> Vec<Arc<PeerClient>> {
         let posts = self.posts.lock().expect("no holder panics");
         posts.values().cloned().collect()
     }
@@ -162,7 +162,7 @@ struct Queue {
 }
 
 /// The RPC client for one peer.
-pub(crate) struct Post {
+pub(crate) struct PeerClient {
     hub: Weak<Hub>,
     pub(crate) peer: Voter,
     queue: Mutex<Queue>,
@@ -170,7 +170,7 @@ pub(crate) struct Post {
     pulsing: AtomicBool,
 }
 
-impl Post {
+impl PeerClient {
     fn queue(&self) -> MutexGuard<'_, Queue> {
         self.queue.lock().expect("no holder panics")
     }

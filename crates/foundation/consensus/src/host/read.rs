@@ -121,10 +121,10 @@ impl Cell {
     /// During a membership change or after slow replies, it authorizes only one time-limited read, as Raft's ReadIndex does.
     async fn confirm(self: &Arc<Self>, leader: LeaderId) -> Option<ReadPermit> {
         let membership = self.server().borrow().membership_config.clone();
-        let asked = BootTime::now();
+        let sent_at = BootTime::now();
         let epoch = {
             let mut guard = self.log.guard();
-            if !guard.promise(leader, asked) {
+            if !guard.promise(leader, sent_at) {
                 return None;
             }
             guard.epoch()
@@ -137,7 +137,7 @@ impl Cell {
         let now = BootTime::now();
         let mut guard = self.log.guard();
         if self.changes.load(Ordering::Acquire) == 0 && guard.holds(leader, epoch) {
-            guard.extend_lease(leader, asked);
+            guard.extend_lease(leader, sent_at);
         }
         if let Some((until, epoch)) = guard.lease(leader, now) {
             return Some(self.permit(leader, epoch, until));
@@ -152,13 +152,13 @@ impl Cell {
         membership: &StoredMembership,
     ) -> Option<BTreeSet<VoterId>> {
         let mut granted = BTreeSet::from([self.own()]);
-        let mut asked = JoinSet::new();
+        let mut calls = JoinSet::new();
         for (id, voter) in membership.nodes() {
             if *id != self.own() && membership.voter_ids().any(|voter| voter == *id) {
                 let id = *id;
                 let group = self.id;
                 let post = self.hub.post(voter);
-                asked.spawn(async move {
+                calls.spawn(async move {
                     let answer = post.ask(group, Ask::Confirm(leader)).await;
                     matches!(answer, Ok(Answer::Done)).then_some(id)
                 });
@@ -166,7 +166,7 @@ impl Cell {
         }
         let enough = async {
             while !is_quorum(membership, &granted) {
-                let answer = asked.join_next().await?;
+                let answer = calls.join_next().await?;
                 granted.extend(answer.ok().flatten());
             }
             Some(())

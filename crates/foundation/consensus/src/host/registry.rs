@@ -54,7 +54,7 @@ impl Registry {
         }
         tokio::spawn(async move {
             for cell in led {
-                cell.tell_followers().await;
+                cell.notify_followers().await;
                 tokio::time::sleep(GREETING_PAUSE).await;
             }
         });

@@ -13,7 +13,9 @@ use tokio::sync::watch;
 use quorate_region::transport::{Caller, Requester, Router};
 
 use crate::log::LogStore;
-use crate::memory::record::{Birth, Memory, Recognition, Standing, Verdict, decide_standing};
+use crate::memory::record::{
+    LogInstanceId, Recognition, Verdict, VoterRecord, VoterStatus, decide_standing,
+};
 use crate::types::{Raft, StorageError, Voter, VoterId};
 
 /// The backoff before a voter with an empty Raft log asks the other voters again to let it join.
@@ -33,7 +35,7 @@ const ADMIT: &str = "raft.admit";
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Question {
     voter: Voter,
-    birth: Birth,
+    birth: LogInstanceId,
 }
 
 /// The outcome of a membership change.
@@ -50,7 +52,7 @@ pub(crate) struct Admission {
     /// The voter's log. None after shutdown, so that pending RPC handlers do not keep it open.
     store: Arc<Mutex<Option<LogStore>>>,
     caller: Arc<Caller>,
-    memory: Arc<Mutex<Memory>>,
+    memory: Arc<Mutex<VoterRecord>>,
     takes_part: Arc<watch::Sender<bool>>,
     /// Whether this voter has set a damaged Raft log aside (`GroupConfig::had_log`). If all voters' logs were damaged, they must
     /// not bootstrap an empty group.
@@ -67,7 +69,7 @@ impl Admission {
         let memory = match store.memory()? {
             Some(memory) => memory,
             None => {
-                let memory = Memory::first(Birth(rand::random()), store.is_empty()?);
+                let memory = VoterRecord::first(LogInstanceId(rand::random()), store.is_empty()?);
                 store.save_memory(&memory)?;
                 memory
             }
@@ -89,10 +91,10 @@ impl Admission {
 
     /// Whether this voter is one of those that bootstrap the Raft group.
     pub(crate) fn founds(&self) -> bool {
-        matches!(self.memory().standing, Standing::Founder(_))
+        matches!(self.memory().standing, VoterStatus::Founder(_))
     }
 
-    fn memory(&self) -> Memory {
+    fn memory(&self) -> VoterRecord {
         self.memory.lock().expect("no holder panics").clone()
     }
 
@@ -101,8 +103,8 @@ impl Admission {
         *self.store.lock().expect("no holder panics") = None;
     }
 
-    async fn stand(&self, standing: Standing) -> Result<(), StorageError> {
-        let memory = Memory {
+    async fn stand(&self, standing: VoterStatus) -> Result<(), StorageError> {
+        let memory = VoterRecord {
             standing,
             ..self.memory()
         };
@@ -123,14 +125,14 @@ impl Admission {
         let mut rounds = 0;
         while !self.takes_part() {
             match self.ask_all(&question, others).await {
-                Verdict::Founder(births) => self.stand(Standing::Founder(births)).await?,
+                Verdict::Founder(births) => self.stand(VoterStatus::Founder(births)).await?,
                 Verdict::Forgot => {
                     tracing::warn!(
                         voter = %own,
                         "this voter has lost its log: it votes again after the group has removed and re-added it"
                     );
                     self.change_until_made(REMOVE, &question, others).await;
-                    self.stand(Standing::Removed).await?;
+                    self.stand(VoterStatus::Removed).await?;
                 }
                 Verdict::Wait => {
                     rounds += 1;
@@ -152,13 +154,13 @@ impl Admission {
         own: &Voter,
         others: &[Voter],
     ) -> Result<(), StorageError> {
-        if self.memory().standing != Standing::Removed {
+        if self.memory().standing != VoterStatus::Removed {
             return Ok(());
         }
         self.change_until_made(ADMIT, &self.question(own), others)
             .await;
         tracing::info!(voter = %own, "the group has re-added this voter");
-        self.stand(Standing::Member).await
+        self.stand(VoterStatus::Member).await
     }
 
     fn question(&self, own: &Voter) -> Question {
@@ -188,7 +190,7 @@ impl Admission {
                     Ok(Change::NotHere(why)) | Err(why) => why,
                 };
                 if round == WARN_AFTER_ROUNDS {
-                    tracing::warn!(asked = %other, why, "the group cannot remove and re-add this voter yet");
+                    tracing::warn!(requested = %other, why, "the group cannot remove and re-add this voter yet");
                 }
             }
             tokio::time::sleep(PAUSE).await;

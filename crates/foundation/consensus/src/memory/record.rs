@@ -16,15 +16,15 @@ use crate::types::VoterId;
 
 /// A random id for one incarnation of a voter's log. A voter that loses its log gets a new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Birth(pub(crate) u64);
+pub(crate) struct LogInstanceId(pub(crate) u64);
 
 /// Whether a voter may take part in its Raft group, given that it may have lost an earlier log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Standing {
+pub(crate) enum VoterStatus {
     /// The voter's log is empty, and it does not know yet whether it had an earlier one.
     Unsure,
     /// The voter bootstrapped the Raft group together with the others. Holds the random ids of their logs.
-    Founder(BTreeMap<VoterId, Birth>),
+    Founder(BTreeMap<VoterId, LogInstanceId>),
     /// The voter lost its log, and the group has removed it. It rejoins as a new voter.
     Removed,
     /// The voter's group was formed before its current log existed, or before log ids were recorded.
@@ -33,16 +33,16 @@ pub(crate) enum Standing {
 
 /// A Raft voter's persistent record of its log's random id, and of whether it may take part in the group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Memory {
-    pub(crate) birth: Birth,
-    pub(crate) standing: Standing,
+pub(crate) struct VoterRecord {
+    pub(crate) birth: LogInstanceId,
+    pub(crate) standing: VoterStatus,
 }
 
 /// The reply to a Raft voter with an empty log, which asks whether the group knows an earlier log of it. Each log has a random id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Recognition {
     /// No earlier Raft log of the asking voter is known. Holds the random id of the replying voter's own log.
-    NoOther(Birth),
+    NoOther(LogInstanceId),
     /// The group knows the requesting voter under another log id, so that voter has lost its log.
     Another,
 }
@@ -53,35 +53,37 @@ pub(crate) enum Verdict {
     /// Not all other voters have answered yet.
     Wait,
     /// This voter never had an earlier Raft log, so it bootstraps the group with the others. Holds the random ids of their logs.
-    Founder(BTreeMap<VoterId, Birth>),
+    Founder(BTreeMap<VoterId, LogInstanceId>),
     /// This voter has lost an earlier log.
     Forgot,
 }
 
-impl Memory {
+impl VoterRecord {
     /// The initial record for a log that has none. `empty`: the log holds nothing at all.
-    pub(crate) fn first(birth: Birth, empty: bool) -> Memory {
+    pub(crate) fn first(birth: LogInstanceId, empty: bool) -> VoterRecord {
         let standing = if empty {
-            Standing::Unsure
+            VoterStatus::Unsure
         } else {
-            Standing::Member
+            VoterStatus::Member
         };
-        Memory { birth, standing }
+        VoterRecord { birth, standing }
     }
 
     /// Whether this voter may vote and acknowledge entries.
     pub(crate) fn takes_part(&self) -> bool {
-        self.standing != Standing::Unsure
+        self.standing != VoterStatus::Unsure
     }
 
     /// Whether this voter knows an earlier Raft log of `voter`, that is, one whose random id differs from `birth`.
-    pub(crate) fn recognize(&self, voter: VoterId, birth: Birth) -> Recognition {
+    pub(crate) fn recognize(&self, voter: VoterId, birth: LogInstanceId) -> Recognition {
         match &self.standing {
-            Standing::Unsure => Recognition::NoOther(self.birth),
-            Standing::Founder(births) if births.get(&voter) == Some(&birth) => {
+            VoterStatus::Unsure => Recognition::NoOther(self.birth),
+            VoterStatus::Founder(births) if births.get(&voter) == Some(&birth) => {
                 Recognition::NoOther(self.birth)
             }
-            Standing::Founder(_) | Standing::Removed | Standing::Member => Recognition::Another,
+            VoterStatus::Founder(_) | VoterStatus::Removed | VoterStatus::Member => {
+                Recognition::Another
+            }
         }
     }
 }
@@ -110,8 +112,8 @@ mod tests {
 
     use super::*;
 
-    const ONE: Birth = Birth(11);
-    const TWO: Birth = Birth(22);
+    const ONE: LogInstanceId = LogInstanceId(11);
+    const TWO: LogInstanceId = LogInstanceId(22);
 
     fn answers(of: [Option<Recognition>; 2]) -> BTreeMap<VoterId, Option<Recognition>> {
         (2..).zip(of).collect()
@@ -135,17 +137,17 @@ mod tests {
 
     #[test]
     fn whoever_takes_part_recognizes_a_log_that_was_made_later() {
-        let of = |standing| Memory {
+        let of = |standing| VoterRecord {
             birth: TWO,
             standing,
         };
-        let founder = Standing::Founder(BTreeMap::from([(3, ONE)]));
+        let founder = VoterStatus::Founder(BTreeMap::from([(3, ONE)]));
         for (standing, birth, recognition) in [
-            (Standing::Unsure, ONE, Recognition::NoOther(TWO)),
+            (VoterStatus::Unsure, ONE, Recognition::NoOther(TWO)),
             (founder.clone(), ONE, Recognition::NoOther(TWO)),
             (founder, TWO, Recognition::Another),
-            (Standing::Member, ONE, Recognition::Another),
-            (Standing::Removed, ONE, Recognition::Another),
+            (VoterStatus::Member, ONE, Recognition::Another),
+            (VoterStatus::Removed, ONE, Recognition::Another),
         ] {
             let memory = of(standing);
             assert_eq!(memory.recognize(3, birth), recognition, "{memory:?}");
@@ -154,18 +156,18 @@ mod tests {
 
     #[test]
     fn a_log_from_before_births_were_kept_is_a_members() {
-        assert!(Memory::first(ONE, false).takes_part());
-        assert!(!Memory::first(ONE, true).takes_part());
+        assert!(VoterRecord::first(ONE, false).takes_part());
+        assert!(!VoterRecord::first(ONE, true).takes_part());
     }
 
     /// A model of three Raft voters that check in any order whether they have lost a log, and that sometimes lose their disks.
     struct World {
         random: StdRng,
-        voters: BTreeMap<VoterId, Memory>,
+        voters: BTreeMap<VoterId, VoterRecord>,
         /// The answers that each voter got since its last start.
         heard: BTreeMap<VoterId, BTreeMap<VoterId, Option<Recognition>>>,
         /// The pairs of voters' logs that were in the group at the same time, and so may have formed a quorum.
-        together: BTreeSet<((VoterId, Birth), (VoterId, Birth))>,
+        together: BTreeSet<((VoterId, LogInstanceId), (VoterId, LogInstanceId))>,
     }
 
     impl World {
@@ -181,7 +183,7 @@ mod tests {
         }
 
         fn lose_disk(&mut self, voter: VoterId) {
-            let memory = Memory::first(Birth(self.random.random()), true);
+            let memory = VoterRecord::first(LogInstanceId(self.random.random()), true);
             self.voters.insert(voter, memory);
             let others = (1..=3).filter(|other| *other != voter);
             self.heard
@@ -190,23 +192,23 @@ mod tests {
 
         fn step(&mut self) {
             let asks = self.random.random_range(1..=3);
-            let asked = (asks + self.random.random_range(0..2)) % 3 + 1;
+            let requested = (asks + self.random.random_range(0..2)) % 3 + 1;
             if self.random.random_ratio(1, 12) {
                 return self.lose_disk(asks);
             }
             let birth = self.voters[&asks].birth;
-            if self.voters[&asks].takes_part() || asks == asked {
+            if self.voters[&asks].takes_part() || asks == requested {
                 return;
             }
-            let answer = self.voters[&asked].recognize(asks, birth);
+            let answer = self.voters[&requested].recognize(asks, birth);
             let heard = self.heard.get_mut(&asks).unwrap();
-            heard.insert(asked, Some(answer));
+            heard.insert(requested, Some(answer));
             if let Verdict::Founder(births) = decide_standing(heard) {
                 self.found(asks, births);
             }
         }
 
-        fn found(&mut self, voter: VoterId, births: BTreeMap<VoterId, Birth>) {
+        fn found(&mut self, voter: VoterId, births: BTreeMap<VoterId, LogInstanceId>) {
             let birth = self.voters[&voter].birth;
             for (one, other) in &self.together {
                 let other_is_there = self.voters[&other.0].birth == other.1;
@@ -216,7 +218,7 @@ mod tests {
                     other.0
                 );
             }
-            self.voters.get_mut(&voter).unwrap().standing = Standing::Founder(births);
+            self.voters.get_mut(&voter).unwrap().standing = VoterStatus::Founder(births);
             for (other, memory) in &self.voters {
                 if *other != voter && memory.takes_part() {
                     let a = (voter, birth);

@@ -221,7 +221,7 @@ async fn a_leader_that_is_cut_off_grants_no_reads() {
         .await;
     assert!(matches!(lost, Err(GroupError::Unavailable(_))), "{lost:?}");
 
-    world.mend();
+    world.heal();
     trio.until_applied(0, "k", "new").await;
     assert!(is_not_leader(&trio.group(0).read_permit(CALL).await));
     assert_eq!(trio.read("k").await.unwrap(), "new");
@@ -297,17 +297,17 @@ async fn a_replica_that_lacks_entries_lets_another_lead_until_it_has_them() {
     trio.until_applied(1, "k", "0").await;
     world.isolate(1);
     trio.write("k=1").await;
-    let heir = trio.group(1).clone();
+    let successor = trio.group(1).clone();
     let term = trio.group(0).leadership().term;
     let elected = tokio::spawn(async move {
         // A campaign gives up after a while, so the caller must repeat the request.
-        eventually("a leader", || async { heir.elect(CALL).await.ok() }).await;
+        eventually("a leader", || async { successor.elect(CALL).await.ok() }).await;
     });
     until("it asked for votes", || {
         trio.group(1).leadership().term > term
     })
     .await;
-    world.mend();
+    world.heal();
     elected.await.unwrap();
     trio.write("k=2").await;
     assert_eq!(trio.machines[1].state().applies["k=1"], 1);
@@ -320,13 +320,13 @@ async fn a_replica_that_lacks_entries_lets_another_lead_until_it_has_them() {
 async fn a_stopped_replica_gives_up_its_campaign() {
     let world = World::start(3, HostConfig::default()).await;
     let trio = Trio::start(&world, 1, 0).await;
-    let heir = (trio.leader().await + 1) % 3;
+    let successor = (trio.leader().await + 1) % 3;
     world
-        .on(heir, |host| async move {
+        .on(successor, |host| async move {
             host.stop_group(quorate_consensus::GroupId(1)).await
         })
         .await;
-    let refusal = trio.group(heir).elect(CALL).await.unwrap_err();
+    let refusal = trio.group(successor).elect(CALL).await.unwrap_err();
     assert!(refusal.to_string().contains("stopped"), "{refusal}");
     world.stop().await;
 }

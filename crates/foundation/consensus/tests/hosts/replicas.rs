@@ -452,14 +452,14 @@ async fn nobody_is_elected_while_a_lease_holds() {
         })
         .await;
         let next = (leader + 1) % 3;
-        let heir = trio.group(next).clone();
+        let successor = trio.group(next).clone();
         world.isolate(leader);
-        let elect = tokio::spawn(async move { heir.elect(Duration::from_secs(10)).await });
+        let elect = tokio::spawn(async move { successor.elect(Duration::from_secs(10)).await });
         let mut watch = trio.group(next).watch_leadership();
         watch.wait_for(|seen| seen.own).await.unwrap();
         assert!(!permit.still_valid(), "two could read at one time");
         elect.await.unwrap().unwrap();
-        world.mend();
+        world.heal();
         trio.write("k=1").await;
     }
     world.stop().await;

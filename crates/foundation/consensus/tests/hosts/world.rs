@@ -82,7 +82,7 @@ impl DurableMachine for Map {
         Ok(self.state.lock().unwrap().mark.clone())
     }
 
-    fn is_whole(&self) -> bool {
+    fn is_complete(&self) -> bool {
         !self.state.lock().unwrap().torn
     }
 
@@ -297,9 +297,9 @@ impl World {
         }
     }
 
-    pub(crate) fn mend(&self) {
+    pub(crate) fn heal(&self) {
         for faults in &self.faults {
-            faults.mend();
+            faults.heal();
         }
     }
 

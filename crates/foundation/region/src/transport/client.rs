@@ -144,8 +144,8 @@ impl Caller {
             node: node.clone(),
             why,
         };
-        let asked = self.exchange(node, address, method, &question);
-        let answer = tokio::time::timeout(timeout, asked)
+        let request = self.exchange(node, address, method, &question);
+        let answer = tokio::time::timeout(timeout, request)
             .await
             .map_err(|_| no_answer(format!("no answer in {} ms", timeout.as_millis())))??;
         postcard::from_bytes(&answer).map_err(|e| no_answer(format!("unreadable answer: {e}")))
@@ -176,17 +176,17 @@ impl Caller {
             node: node.clone(),
             why,
         };
-        let mut asked = Err(AskError::Ended);
+        let mut requested = Err(AskError::Ended);
         // Try twice: if the cached connection had already closed, nothing was sent, and a retry is safe.
         for _ in 0..2 {
             let link = peer.link(connect).await.map_err(unreachable)?;
-            asked = link.ask(method, question).await;
-            if asked != Err(AskError::Ended) {
+            requested = link.ask(method, question).await;
+            if requested != Err(AskError::Ended) {
                 break;
             }
         }
         let node = node.clone();
-        asked.map_err(|e| match e {
+        requested.map_err(|e| match e {
             AskError::Ended | AskError::Full | AskError::TooLarge => unreachable(e.to_string()),
             AskError::Lost => CallError::NoAnswer {
                 node,

@@ -104,13 +104,13 @@ pub(super) async fn serve(
 ) -> io::Result<()> {
     connection.socket.set_read_timeout(Some(IDLE_TIMEOUT))?;
     let _closing = Closing(connection.socket.clone());
-    let (runtime, (tell, ended)) = (Handle::current(), oneshot::channel());
+    let (runtime, (sender, ended)) = (Handle::current(), oneshot::channel());
     std::thread::Builder::new()
         .name(String::from("lane"))
         .spawn(move || {
             let _entered = runtime.enter();
             // Sending fails only if the server has shut down.
-            let _ = tell.send(answer_all(&mut connection, &router, &requester, &runtime));
+            let _ = sender.send(answer_all(&mut connection, &router, &requester, &runtime));
         })?;
     ended.await.map_err(io::Error::other)?
 }

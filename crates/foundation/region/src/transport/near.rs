@@ -34,19 +34,19 @@ const WORD_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum outstanding one-time tokens.
 const WORDS_MAX: usize = 1_024;
 
-type Word = [u8; 32];
+type OneTimeToken = [u8; 32];
 
 /// This process's same-host RPC listeners by socket name, each with the queue from which it accepts in-memory connections.
-static OWN_DOORS: Mutex<BTreeMap<Word, mpsc::UnboundedSender<DuplexStream>>> =
+static OWN_DOORS: Mutex<BTreeMap<OneTimeToken, mpsc::UnboundedSender<DuplexStream>>> =
     Mutex::new(BTreeMap::new());
 
 /// The details for a same-host connection: the Unix socket's name, the caller's one-time token, and the value that authenticates
 /// the server.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Way {
-    name: Word,
-    opens: Word,
-    answer: Word,
+    name: OneTimeToken,
+    opens: OneTimeToken,
+    answer: OneTimeToken,
 }
 
 impl Way {
@@ -58,13 +58,13 @@ impl Way {
     /// An in-memory pipe to the listener, if that is in this process.
     fn pipe(&self) -> Option<DuplexStream> {
         let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
-        let doors = OWN_DOORS.lock().expect("no holder panics");
-        doors.get(&self.name)?.send(theirs).ok().map(|()| ours)
+        let listeners = OWN_DOORS.lock().expect("no holder panics");
+        listeners.get(&self.name)?.send(theirs).ok().map(|()| ours)
     }
 
     async fn enter<S: AsyncRead + AsyncWrite + Unpin>(&self, mut stream: S) -> io::Result<S> {
         stream.write_all(&self.opens).await?;
-        let mut answer = Word::default();
+        let mut answer = OneTimeToken::default();
         stream.read_exact(&mut answer).await?;
         if answer == self.answer {
             Ok(stream)
@@ -75,29 +75,29 @@ impl Way {
 }
 
 /// An abstract Unix socket name, in tokio's notation.
-fn path(name: &Word) -> String {
+fn path(name: &OneTimeToken) -> String {
     format!("\0quorate-{}", hex::encode(name))
 }
 
 /// A same-host RPC client that got a one-time token, and has not connected yet.
 struct Awaited {
     requester: Requester,
-    answer: Word,
+    answer: OneTimeToken,
     since: Instant,
 }
 
 /// The Unix socket listener for callers on this host.
 #[derive(Clone)]
-pub(super) struct Door {
-    name: Word,
+pub(super) struct LocalListener {
+    name: OneTimeToken,
     listener: Arc<UnixListener>,
-    awaited: Arc<Mutex<HashMap<Word, Awaited>>>,
+    awaited: Arc<Mutex<HashMap<OneTimeToken, Awaited>>>,
 }
 
-impl Door {
-    pub(super) fn open() -> io::Result<Door> {
+impl LocalListener {
+    pub(super) fn open() -> io::Result<LocalListener> {
         let name = rand::random();
-        Ok(Door {
+        Ok(LocalListener {
             name,
             listener: Arc::new(UnixListener::bind(path(&name))?),
             awaited: Arc::default(),
@@ -132,9 +132,9 @@ impl Door {
     /// Registers this listener for callers in the same process, and returns the queue of their in-memory connections.
     pub(super) fn pipes(&self) -> mpsc::UnboundedReceiver<DuplexStream> {
         let (sender, pipes) = mpsc::unbounded_channel();
-        let mut doors = OWN_DOORS.lock().expect("no holder panics");
-        doors.retain(|_, door| !door.is_closed());
-        doors.insert(self.name, sender);
+        let mut listeners = OWN_DOORS.lock().expect("no holder panics");
+        listeners.retain(|_, listener| !listener.is_closed());
+        listeners.insert(self.name, sender);
         pipes
     }
 
@@ -143,7 +143,7 @@ impl Door {
         &self,
         stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     ) -> Option<Requester> {
-        let mut word = Word::default();
+        let mut word = OneTimeToken::default();
         timeout(WORD_TIMEOUT, stream.read_exact(&mut word))
             .await
             .ok()?

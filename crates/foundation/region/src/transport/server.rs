@@ -22,7 +22,7 @@ use quorate_base::{Boxed, NodeId, RegionName};
 use super::answering::Answering;
 use super::duplex;
 use super::lane::{self, Connection};
-use super::near::{self, Door};
+use super::near::{self, LocalListener};
 use super::tls::{LANE_PROTOCOL, server_config};
 use crate::directory::KnownDirectory;
 use crate::identity::{Identity, IdentityError, NEIGHBOUR_SUFFIX, node_name, peer_name};
@@ -200,28 +200,28 @@ impl RpcServer {
     /// Answers calls until the future is dropped.
     pub fn serve(self, mut router: Router) -> Boxed<'static, ()> {
         Box::pin(async move {
-            let door = match Door::open() {
-                Ok(door) => Some(door),
+            let listener = match LocalListener::open() {
+                Ok(listener) => Some(listener),
                 Err(e) => {
                     tracing::warn!(error = %e, "processes of this host are called over TLS");
                     None
                 }
             };
-            if let Some(door) = door.clone() {
-                let for_lanes = door.clone();
+            if let Some(listener) = listener.clone() {
+                let for_lanes = listener.clone();
                 router.on(near::LANE_METHOD, move |requester: Requester, (): ()| {
                     std::future::ready(for_lanes.expect(requester.on_lane()))
                 });
                 router.offer_to_neighbours(near::METHOD);
                 router.on(near::METHOD, move |requester, (): ()| {
-                    std::future::ready(door.expect(requester))
+                    std::future::ready(listener.expect(requester))
                 });
             }
             let answering = Arc::new(Answers {
                 router: Arc::new(router),
                 directory: self.directory.clone(),
             });
-            let near = serve_near(door, answering.clone());
+            let near = serve_near(listener, answering.clone());
             tokio::select! {
                 () = self.serve_far(answering) => {}
                 () = near => {}
@@ -247,20 +247,23 @@ impl RpcServer {
 }
 
 /// Accepts local callers that got a token over TLS.
-async fn serve_near(door: Option<Door>, answers: Arc<Answers>) {
-    let Some(door) = door else {
+async fn serve_near(listener: Option<LocalListener>, answers: Arc<Answers>) {
+    let Some(listener) = listener else {
         return std::future::pending().await;
     };
-    tokio::join!(serve_sockets(&door, &answers), serve_pipes(&door, &answers));
+    tokio::join!(
+        serve_sockets(&listener, &answers),
+        serve_pipes(&listener, &answers)
+    );
 }
 
-async fn serve_pipes(door: &Door, answers: &Arc<Answers>) {
-    let mut pipes = door.pipes();
+async fn serve_pipes(listener: &LocalListener, answers: &Arc<Answers>) {
+    let mut pipes = listener.pipes();
     while let Some(mut pipe) = pipes.recv().await {
-        let door = door.clone();
+        let listener = listener.clone();
         let answers = answers.clone();
         tokio::spawn(async move {
-            if let Some(requester) = door.admit(&mut pipe).await {
+            if let Some(requester) = listener.admit(&mut pipe).await {
                 let (reader, writer) = tokio::io::split(pipe);
                 answers.give(reader, writer, requester, None).await;
             }
@@ -268,14 +271,14 @@ async fn serve_pipes(door: &Door, answers: &Arc<Answers>) {
     }
 }
 
-async fn serve_sockets(door: &Door, answers: &Arc<Answers>) {
+async fn serve_sockets(listener: &LocalListener, answers: &Arc<Answers>) {
     loop {
-        match door.accept().await {
+        match listener.accept().await {
             Ok(mut stream) => {
-                let door = door.clone();
+                let listener = listener.clone();
                 let answers = answers.clone();
                 tokio::spawn(async move {
-                    if let Some(requester) = door.admit(&mut stream).await {
+                    if let Some(requester) = listener.admit(&mut stream).await {
                         if requester.is_on_lane {
                             return answers
                                 .give_on_lane(Connection::over_unix(stream), requester)

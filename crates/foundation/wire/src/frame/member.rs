@@ -171,14 +171,14 @@ impl Member<String> {
 
     /// Whether this filter parameter matches `value`. An absent or empty filter matches everything.
     pub fn admits(&self, value: &str) -> bool {
-        self.non_empty().is_none_or(|asked| asked == value)
+        self.non_empty().is_none_or(|requested| requested == value)
     }
 
     /// Rejects the request if this parameter has any value other than `offered`.
     pub fn only(&self, offered: &str) -> Result<(), Refusal> {
-        let other = self.non_empty().filter(|asked| *asked != offered);
-        other.map_or(Ok(()), |asked| {
-            Err(Refusal::NotOffered(format!("{} {asked:?}", self.name)))
+        let other = self.non_empty().filter(|requested| *requested != offered);
+        other.map_or(Ok(()), |requested| {
+            Err(Refusal::NotOffered(format!("{} {requested:?}", self.name)))
         })
     }
 }

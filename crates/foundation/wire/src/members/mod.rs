@@ -11,6 +11,7 @@ mod tests;
 
 pub use field::{Field, Holder, Others};
 pub use row::{
-    Fate, Row, acted, any, checked, flag, list, moot, number, only, recorded, refused, text, words,
+    Handling, Row, acted, any, checked, flag, list, moot, number, only, recorded, refused, text,
+    words,
 };
 pub use table::{Listed, Request, Table};

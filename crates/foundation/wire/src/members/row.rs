@@ -9,7 +9,7 @@ use crate::query::Params;
 /// How Quorate treats a request parameter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Fate {
+pub enum Handling {
     /// The parameter has the same effect as at AWS.
     ActedOn,
     /// The parameter is stored, and returned where AWS returns it, but has no effect.
@@ -46,13 +46,13 @@ pub struct Row {
     pub(super) further_names: &'static [&'static str],
     /// The actions that accept the parameter, by their one-letter codes; `*` for all actions of its table.
     actions: &'static str,
-    pub(super) fate: Fate,
+    pub(super) fate: Handling,
     pub(super) kind: Kind,
     pub(super) default: Option<&'static str>,
     pub(super) is_inherited: bool,
     pub(super) is_pending: bool,
     /// The parameter's field name in responses, if they include it.
-    pub(super) shown: Option<&'static str>,
+    pub(super) response_name: Option<&'static str>,
     /// The phrase by which AWS's error messages refer to the parameter.
     called: Option<&'static str>,
     /// If the request parameter is restricted: the values accepted besides `false`, `0` and empty, and the advice in the error for
@@ -66,12 +66,12 @@ const fn row(name: &'static str, actions: &'static str, kind: Kind) -> Row {
         name,
         further_names: &[],
         actions,
-        fate: Fate::ActedOn,
+        fate: Handling::ActedOn,
         kind,
         default: None,
         is_inherited: false,
         is_pending: false,
-        shown: if is_plain { Some(name) } else { None },
+        response_name: if is_plain { Some(name) } else { None },
         called: None,
         refusal: None,
     }
@@ -113,7 +113,7 @@ pub const fn refused(
     remedy: &'static str,
 ) -> Row {
     Row {
-        fate: Fate::Refused,
+        fate: Handling::Refused,
         ..moot(names, actions).refusing(&[], remedy)
     }
 }
@@ -127,7 +127,7 @@ pub const fn only(
     remedy: &'static str,
 ) -> Row {
     Row {
-        fate: Fate::Refused,
+        fate: Handling::Refused,
         ..row(name, actions, Kind::Moot)
             .refusing(values, remedy)
             .or(values[0])
@@ -191,7 +191,7 @@ impl Row {
     #[must_use]
     pub const fn recorded(self) -> Row {
         Row {
-            fate: Fate::Recorded,
+            fate: Handling::Recorded,
             ..self
         }
     }
@@ -225,15 +225,15 @@ impl Row {
 
     /// Includes the parameter in responses.
     #[must_use]
-    pub const fn shown(self) -> Row {
-        self.shown_as(self.name)
+    pub const fn in_response(self) -> Row {
+        self.in_response_as(self.name)
     }
 
     /// Includes the parameter in responses, under another name.
     #[must_use]
-    pub const fn shown_as(self, name: &'static str) -> Row {
+    pub const fn in_response_as(self, name: &'static str) -> Row {
         Row {
-            shown: Some(name),
+            response_name: Some(name),
             ..self
         }
     }
@@ -242,7 +242,7 @@ impl Row {
     #[must_use]
     pub const fn hidden(self) -> Row {
         Row {
-            shown: None,
+            response_name: None,
             ..self
         }
     }

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use serde::Serialize;
 
 use super::field::Holder;
-use super::row::{Fate, Kind, Row};
+use super::row::{Handling, Kind, Row};
 use crate::error::InputError;
 use crate::query::Params;
 use crate::xml::Element;
@@ -30,7 +30,7 @@ pub struct Listed {
     /// The parameter.
     pub member: &'static str,
     /// Whether Quorate acts on the request parameter, only stores it, or refuses it.
-    pub fate: Fate,
+    pub fate: Handling,
     /// The values of the request parameter that are accepted, if all others are refused.
     pub unless: &'static [&'static str],
     /// The advice in the error for a refused request parameter.
@@ -143,7 +143,7 @@ impl Table {
     /// # Errors
     /// As [`InputError`].
     pub fn set(&self, request: &Request<'_>, record: &mut dyn Holder) -> Result<(), InputError> {
-        for (row, texts) in self.asked(request)? {
+        for (row, texts) in self.requested_rows(request)? {
             record.set_member(row.name, &texts);
         }
         Ok(())
@@ -160,7 +160,7 @@ impl Table {
         record: &mut dyn Holder,
         pending: &mut dyn Holder,
     ) -> Result<(), InputError> {
-        for (row, texts) in self.asked(request)? {
+        for (row, texts) in self.requested_rows(request)? {
             match row.is_pending {
                 false => record.set_member(row.name, &texts),
                 true if record.member(row.name) == texts => pending.set_member(row.name, &[]),
@@ -170,24 +170,27 @@ impl Table {
         Ok(())
     }
 
-    fn asked(&self, request: &Request<'_>) -> Result<Vec<(&'static Row, Vec<String>)>, InputError> {
-        let mut asked = Vec::new();
+    fn requested_rows(
+        &self,
+        request: &Request<'_>,
+    ) -> Result<Vec<(&'static Row, Vec<String>)>, InputError> {
+        let mut requested = Vec::new();
         for (_, row) in self
             .of_action(request.action)
             .filter(|(_, row)| row.is_plain())
         {
-            asked.extend(row.parse(&request.params)?.map(|texts| (row, texts)));
+            requested.extend(row.parse(&request.params)?.map(|texts| (row, texts)));
         }
-        Ok(asked)
+        Ok(requested)
     }
 
     /// The XML fields of a resource's description that this table's parameters generate.
     pub fn fields(&self, record: &dyn Holder) -> impl Iterator<Item = Element> {
         self.entries().iter().filter_map(move |(_, row, _)| {
-            let shown = row.shown?;
-            let unasked = (row.fate == Fate::Refused).then(|| String::from("false"));
+            let displayed = row.response_name?;
+            let unasked = (row.fate == Handling::Refused).then(|| String::from("false"));
             Some(Element::text(
-                shown,
+                displayed,
                 Self::value(row, record).pop().or(unasked)?,
             ))
         })
@@ -197,7 +200,10 @@ impl Table {
     pub fn pending_fields(&self, pending: &dyn Holder) -> impl Iterator<Item = Element> {
         let rows = self.entries().iter().filter(|(_, row, _)| row.is_pending);
         rows.filter_map(move |(name, row, _)| {
-            Some(Element::text(row.shown?, pending.member(name).pop()?))
+            Some(Element::text(
+                row.response_name?,
+                pending.member(name).pop()?,
+            ))
         })
     }
 
@@ -210,7 +216,7 @@ impl Table {
         };
         let entries = self.entries().iter();
         let found =
-            entries.filter(|(name, row, _)| row.fate == Fate::Recorded && is_set(name, row));
+            entries.filter(|(name, row, _)| row.fate == Handling::Recorded && is_set(name, row));
         found.map(|(name, ..)| *name).collect()
     }
 
@@ -229,7 +235,7 @@ impl Table {
     }
 
     fn value(row: &Row, record: &dyn Holder) -> Vec<String> {
-        let held = (row.fate != Fate::Refused).then(|| record.member(row.name));
+        let held = (row.fate != Handling::Refused).then(|| record.member(row.name));
         held.filter(|texts| !texts.is_empty())
             .unwrap_or_else(|| row.default_texts())
     }

@@ -26,7 +26,7 @@ const ROWS: &[Row] = &[
     number("Shelves", "CMS", 1, 9).or("2").inherited().pending(),
     words("Colour", "CM", &["red", "blue"]).or("red").recorded(),
     refused(&["Cellar", "Attic"], "CM", "dig it yourself"),
-    only("Roof", "C", &["flat"], "there is one kind").shown(),
+    only("Roof", "C", &["flat"], "there is one kind").in_response(),
 ];
 const ACTIONS: &[(char, &str)] = &[('C', "Create"), ('M', "Modify"), ('S', "Restore")];
 static SHEDS: Table = Table::new("sheds", ACTIONS, &[ROWS]);
@@ -52,7 +52,7 @@ fn created(form: &str) -> Result<Shed, InputError> {
 #[test]
 fn a_new_resource_has_what_was_asked_and_defaults_for_the_rest() {
     let shed = created("Shelves=5").unwrap();
-    let shown: Vec<Element> = SHEDS.fields(&shed).collect();
+    let displayed: Vec<Element> = SHEDS.fields(&shed).collect();
     let expected = [
         ("Locked", "true"),
         ("Shelves", "5"),
@@ -60,7 +60,7 @@ fn a_new_resource_has_what_was_asked_and_defaults_for_the_rest() {
         ("Roof", "flat"),
     ];
     assert_eq!(
-        shown,
+        displayed,
         expected.map(|(name, value)| Element::text(name, value))
     );
     assert!(shed.others.is_empty());
@@ -139,6 +139,6 @@ fn the_first_row_for_a_member_and_an_action_holds() {
     let fates: Vec<_> = locked.map(|listed| (listed.action, listed.fate)).collect();
     assert_eq!(
         fates,
-        [("Create", Fate::ActedOn), ("Modify", Fate::Refused)]
+        [("Create", Handling::ActedOn), ("Modify", Handling::Refused)]
     );
 }

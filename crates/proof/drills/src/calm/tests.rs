@@ -98,7 +98,7 @@ async fn a_failover_a_failed_request_and_a_pause_that_nobody_notices_are_told() 
     let verdict = run(Region::default(), true).await;
     assert_eq!(
         (verdict.exit_status(), verdict.failures.len()),
-        (EXIT_BROKEN, FAILURES_TOLD)
+        (EXIT_BROKEN, FAILURES_REPORTED_MAX)
     );
 
     let blind = Region {

@@ -7,15 +7,15 @@ use crate::workload::Workload;
 
 /// Collects the lines of a drill's timeline, each with its time in milliseconds since the clients started.
 pub(crate) struct Story<'a> {
-    tell: &'a (dyn Fn(u64, &str) + Send + Sync),
+    on_progress: &'a (dyn Fn(u64, &str) + Send + Sync),
     lines: Vec<(u64, String)>,
     last: Option<InstanceState>,
 }
 
 impl<'a> Story<'a> {
-    pub(crate) fn new(tell: &'a (dyn Fn(u64, &str) + Send + Sync)) -> Story<'a> {
+    pub(crate) fn new(on_progress: &'a (dyn Fn(u64, &str) + Send + Sync)) -> Story<'a> {
         Story {
-            tell,
+            on_progress,
             lines: Vec::new(),
             last: None,
         }
@@ -26,7 +26,7 @@ impl<'a> Story<'a> {
     }
 
     pub(crate) fn note_at(&mut self, at_us: u64, text: &str) {
-        (self.tell)(at_us / 1_000, text);
+        (self.on_progress)(at_us / 1_000, text);
         self.lines.push((at_us / 1_000, text.to_owned()));
     }
 

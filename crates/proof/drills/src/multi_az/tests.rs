@@ -162,12 +162,17 @@ async fn a_region_that_keeps_its_promise_gets_a_kept_verdict() {
         "{verdict}"
     );
     assert!(verdict.unknown > 0 && verdict.unknown_present == 0);
-    let told: Vec<&str> = verdict
+    let reported: Vec<&str> = verdict
         .timeline
         .iter()
         .map(|(_, text)| text.as_str())
         .collect();
-    let place = |part: &str| told.iter().position(|text| text.contains(part)).unwrap();
+    let place = |part: &str| {
+        reported
+            .iter()
+            .position(|text| text.contains(part))
+            .unwrap()
+    };
     assert!(place("kill-zone in us-east-1a") < place("acknowledged again"));
     assert!(place("acknowledged again") < place("in sync again"));
     assert!(place("event: Multi-AZ") > 0);

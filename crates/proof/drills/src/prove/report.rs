@@ -231,7 +231,7 @@ mod tests {
 
     #[test]
     fn times_have_a_unit_that_suits_them() {
-        let shown = [0, 420, 37_900, 2_460_000].map(span);
-        assert_eq!(shown, ["0", "0.4 ms", "37 ms", "2.5 s"]);
+        let displayed = [0, 420, 37_900, 2_460_000].map(span);
+        assert_eq!(displayed, ["0", "0.4 ms", "37 ms", "2.5 s"]);
     }
 }

@@ -52,7 +52,7 @@ impl Trial {
         self.rows.retain(|(other, _)| *other != row);
     }
 
-    /// Measures the scenarios under one fault. `strike` injects it, `mend` restores enough for writes to resume, and `recover`
+    /// Measures the scenarios under one fault. `strike` injects it, `heal` restores enough for writes to resume, and `recover`
     /// waits until every replica is back.
     ///
     /// # Errors
@@ -60,7 +60,7 @@ impl Trial {
     pub async fn run(
         mut self,
         strike: impl Future<Output = anyhow::Result<()>>,
-        mend: impl Future<Output = anyhow::Result<()>>,
+        heal: impl Future<Output = anyhow::Result<()>>,
         recover: impl Future<Output = anyhow::Result<()>>,
     ) -> anyhow::Result<Vec<RowReport>> {
         self.mark(|fault_times| &mut fault_times.strike_us);
@@ -70,10 +70,10 @@ impl Trial {
         let waits = self.probes().any(|p| p.promise().writes == Writes::Wait);
         let at_least = if waits { WAIT_FOR_MIN } else { Duration::ZERO };
         sleep(self.phase.max(at_least)).await;
-        self.mark(|fault_times| &mut fault_times.mend_us);
-        mend.await?;
+        self.mark(|fault_times| &mut fault_times.heal_us);
+        heal.await?;
         self.await_writes(|_| true).await;
-        self.mark(|fault_times| &mut fault_times.mended_us);
+        self.mark(|fault_times| &mut fault_times.healed_us);
         let recovered = recover.await;
         sleep(self.phase).await;
         self.mark(|fault_times| &mut fault_times.end_us);
@@ -91,9 +91,9 @@ impl Trial {
         self.rows.iter().flat_map(|(_, probes)| probes)
     }
 
-    fn mark(&mut self, moment: fn(&mut ProbeTimes) -> &mut u64) {
+    fn mark(&mut self, time: fn(&mut ProbeTimes) -> &mut u64) {
         for probe in self.rows.iter_mut().flat_map(|(_, probes)| probes) {
-            *moment(&mut probe.fault_times) = probe.workload.now_us();
+            *time(&mut probe.fault_times) = probe.workload.now_us();
         }
     }
 

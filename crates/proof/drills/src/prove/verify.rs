@@ -19,9 +19,9 @@ pub(super) struct ProbeTimes {
     /// When the fault was certainly in effect.
     pub(super) down_us: u64,
     /// The time just before the fault was healed.
-    pub(super) mend_us: u64,
+    pub(super) heal_us: u64,
     /// When the test stopped waiting for writes to resume, after the fault was healed.
-    pub(super) mended_us: u64,
+    pub(super) healed_us: u64,
     /// The time just before the clients were stopped.
     pub(super) end_us: u64,
 }
@@ -144,13 +144,13 @@ impl Observed {
         let fault_times = self.fault_times;
         let stale = check_freshness(&self.of_kept_writes()).stale;
         // Count only reads from the fault's second half: earlier ones may succeed before the fault is noticed.
-        let halfway_us = fault_times.down_us.midpoint(fault_times.mend_us);
+        let halfway_us = fault_times.down_us.midpoint(fault_times.heal_us);
         if self.promise.fresh_reads && stale > 0 {
             Some(format!("{stale} reads missed an acknowledged write"))
         } else if self.reads_within(fault_times.down_us, u64::MAX) == 0 {
             Some(String::from("no read was answered after the fault"))
         } else if self.promise.writes == Writes::Wait
-            && self.reads_within(halfway_us, fault_times.mend_us) == 0
+            && self.reads_within(halfway_us, fault_times.heal_us) == 0
         {
             Some(String::from("reads stopped while writes waited"))
         } else {
@@ -165,11 +165,11 @@ impl Observed {
         let fault_times = self.fault_times;
         let breach = match (
             self.promise.writes,
-            writes_within(fault_times.down_us, fault_times.mend_us),
+            writes_within(fault_times.down_us, fault_times.heal_us),
         ) {
             (Writes::GoOn, false) => "no write was acknowledged while the fault lasted",
             (Writes::Wait, true) => "a write was acknowledged with too few copies",
-            _ if !writes_within(fault_times.mend_us, fault_times.mended_us) => {
+            _ if !writes_within(fault_times.heal_us, fault_times.healed_us) => {
                 "writes did not resume after the fault"
             }
             _ => return None,
@@ -188,9 +188,9 @@ impl Observed {
     /// column.
     fn note(&self, parts: &[Observed]) -> Option<String> {
         let ProbeTimes {
-            down_us, mend_us, ..
+            down_us, heal_us, ..
         } = self.fault_times;
-        let away = span(mend_us - down_us);
+        let away = span(heal_us - down_us);
         match self.promise.writes {
             Writes::GoOn if !self.promise.may_fail && self.of_errors().is_none() => {
                 Some(String::from("No statement failed."))
@@ -198,7 +198,7 @@ impl Observed {
             Writes::GoOn => None,
             Writes::Wait => Some(format!(
                 "The fourth copy was away for {away}. Readers answered {} reads in that time.",
-                self.reads_within(down_us, mend_us)
+                self.reads_within(down_us, heal_us)
             )),
             Writes::Stop => {
                 let others = || parts.iter().filter(|part| part.name != self.name);

@@ -104,25 +104,25 @@ impl LiveResources {
         let members = ["1", "2"].map(|member| format!("{cluster}-{member}"));
         let none_kept = ("SkipFinalSnapshot", "true");
         let api = self.region.api();
-        let tell = |removed: anyhow::Result<()>| {
+        let describe = |removed: anyhow::Result<()>| {
             if let Err(error) = removed {
                 tracing::warn!("something that the drill made may be left: {error:#}");
             }
         };
         if self.has_cluster().await {
             for member in &members {
-                tell(
+                describe(
                     api.rds("DeleteDBInstance", &[("DBInstanceIdentifier", member)])
                         .await,
                 );
             }
             let cluster = [("DBClusterIdentifier", cluster.as_str()), none_kept];
-            tell(api.rds("DeleteDBCluster", &cluster).await);
+            describe(api.rds("DeleteDBCluster", &cluster).await);
         }
         let cache = [("ReplicationGroupId", cache.as_str())];
-        tell(api.caches("DeleteReplicationGroup", &cache).await);
-        tell(self.table.remove().await);
-        tell(self.region.clean_up(&self.instance.id).await);
+        describe(api.caches("DeleteReplicationGroup", &cache).await);
+        describe(self.table.remove().await);
+        describe(self.region.clean_up(&self.instance.id).await);
     }
 
     async fn has_cluster(&self) -> bool {
@@ -136,19 +136,19 @@ impl LiveResources {
         if let Some(instance) = catalog.read::<Instance>(&self.instance.id).await? {
             let topology = instance.record.topology;
             let leader = topology.primary.map(|node| node.to_string());
-            let told = format!("{} at {}", leader.unwrap_or_default(), topology.epoch.0);
-            state.insert(String::from("instance"), told);
+            let text = format!("{} at {}", leader.unwrap_or_default(), topology.epoch.0);
+            state.insert(String::from("instance"), text);
         }
         if let Some(cluster) = catalog.read::<Cluster>(&self.cluster()).await? {
             let Cluster { writer, epoch, .. } = cluster.record;
-            let told = format!("{} at {}", writer.unwrap_or_default(), epoch.0);
-            state.insert(String::from("cluster"), told);
+            let text = format!("{} at {}", writer.unwrap_or_default(), epoch.0);
+            state.insert(String::from("cluster"), text);
         }
         if let Some(cache) = catalog.read::<Cache>(&self.cache()).await? {
             for (number, shard) in cache.record.topology.shards {
                 let primary = shard.primary.map_or(0, |member| member.0);
-                let told = format!("member {primary} at {}", shard.epoch.0);
-                state.insert(format!("cache, shard {}", number.0), told);
+                let text = format!("member {primary} at {}", shard.epoch.0);
+                state.insert(format!("cache, shard {}", number.0), text);
             }
         }
         for node in ask_control(&self.layout, &ZoneAction::List).await? {
@@ -233,7 +233,7 @@ impl CalmResource for Redis {
     }
 }
 
-async fn within(asked: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
-    let answered = tokio::time::timeout(ANSWER_WITHIN, asked).await;
+async fn within(request: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+    let answered = tokio::time::timeout(ANSWER_WITHIN, request).await;
     answered.context("no answer in time")?
 }

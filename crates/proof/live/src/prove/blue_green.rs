@@ -16,7 +16,7 @@ const BLUE: &str = "blue";
 
 pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     let api = stage.region.api();
-    prover.tell("creating a blue/green deployment");
+    prover.print_progress("creating a blue/green deployment");
     create_blue(stage).await?;
     let target = add_proxy(stage, BLUE).await?;
     let ledger = ledger(target.clone()).await?;
@@ -58,7 +58,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     };
     passes("PROVISIONING", "AVAILABLE").await?;
     let switch_over = async {
-        prover.tell("requesting a switchover");
+        prover.print_progress("requesting a switchover");
         api.rds(
             "SwitchoverBlueGreenDeployment",
             &[("BlueGreenDeploymentIdentifier", &id)],

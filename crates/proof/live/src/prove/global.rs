@@ -16,14 +16,14 @@ use crate::drill::{LiveGlobalTable, TableLedger};
 pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     let row = Row::GlobalTable;
     let table = LiveGlobalTable::create(&stage.layout).await?;
-    prover.tell("cutting the links while both regions write the same items");
+    prover.print_progress("cutting the links while both regions write the same items");
     let drill = GlobalDrill {
         clients: 2,
         cut: prover.phase,
     };
     // Run the drill of conflicting writes first, because it needs an empty table.
     let conflicts = run_global(&table, drill, &|_, _| {}).await?;
-    prover.tell(&format!("clients write: {row}"));
+    prover.print_progress(&format!("clients write: {row}"));
     let replicas = table.replicas();
     let pairs = replicas.iter().zip(replicas.iter().rev());
     let parts = pairs.zip(table.regions()).map(|((writes, reads), name)| {
@@ -32,12 +32,12 @@ pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     });
     let trial = Trial::begin(vec![(row, parts.collect())], prover.phase).await?;
     let set_cut = async |is_cut, line| {
-        prover.tell(line);
+        prover.print_progress(line);
         table.set_cut(is_cut).await
     };
     let strike = set_cut(true, "cutting the links");
-    let mend = set_cut(false, "healing the links");
-    let mut reports = trial.run(strike, mend, stage.whole()).await?;
+    let heal = set_cut(false, "healing the links");
+    let mut reports = trial.run(strike, heal, stage.wait_healthy()).await?;
     add_conflicts(reports.first_mut().context("no report")?, &conflicts);
     prover.report(reports);
     Ok(())

@@ -17,7 +17,7 @@ const GLOBAL: (&str, &str) = ("GlobalClusterIdentifier", "world");
 
 pub(super) async fn run(prover: &Prover, stage: &Stage, second: &LiveRegion) -> anyhow::Result<()> {
     let first = &stage.region;
-    prover.tell("creating a global cluster");
+    prover.print_progress("creating a global cluster");
     first.create_cluster(CLUSTER, 1).await?;
     first.ready_cluster(CLUSTER).await?;
     let source = first.arn("cluster", CLUSTER);
@@ -41,7 +41,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage, second: &LiveRegion) -> 
     // Trust both regions' CAs, since the writer endpoint moves from one region to the other.
     target.ca_pem += &second.target(secondary.endpoints.writer).ca_pem;
     let switch_over = async {
-        prover.tell("requesting a switchover");
+        prover.print_progress("requesting a switchover");
         let successor = second.arn("cluster", CLUSTER);
         first
             .api()

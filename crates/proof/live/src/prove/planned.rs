@@ -47,10 +47,14 @@ pub(super) async fn trial(
     ledger: PostgresLedger,
     change: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<()> {
-    prover.tell(&format!("clients write: {row}"));
+    prover.print_progress(&format!("clients write: {row}"));
     let parts = vec![Part::new("the endpoint", ledger, row.promise())];
     let trial = Trial::begin(vec![(row, parts)], prover.phase).await?;
-    prover.report(trial.run(change, async { Ok(()) }, stage.whole()).await?);
+    prover.report(
+        trial
+            .run(change, async { Ok(()) }, stage.wait_healthy())
+            .await?,
+    );
     Ok(())
 }
 
@@ -59,7 +63,7 @@ async fn fail_over_behind_proxy(prover: &Prover, stage: &Stage) -> anyhow::Resul
     let id = stage.region.id();
     let fail_over = async {
         let before = instance(stage, id).await?.topology.primary_zone();
-        prover.tell("requesting a failover");
+        prover.print_progress("requesting a failover");
         let reboot = [("DBInstanceIdentifier", id), ("ForceFailover", "true")];
         region.api().rds("RebootDBInstance", &reboot).await?;
         let has_moved =

@@ -103,7 +103,7 @@ impl Prover {
             self.give_up(rows, &interrupted());
             return Ok(());
         }
-        self.tell(&format!("starting {}", regions.join(" and ")));
+        self.print_progress(&format!("starting {}", regions.join(" and ")));
         let config = self.config_path.as_deref();
         let own = match OwnRegion::start_with(regions, nodes_per_zone, config).await {
             Ok(own) => own,
@@ -120,8 +120,9 @@ impl Prover {
                 played = play(&stage) => played,
                 () = self.stop.cancelled() => Err(interrupted()),
             };
-            self.tell(&format!("removing {}", regions.join(" and ")));
-            // Restart killed nodes before cleanup: they leave mounts behind that only their next start removes.
+            self.print_progress(&format!("removing {}", regions.join(" and ")));
+            // Restart the nodes that a fault killed before removing the regions. Killed nodes leave mounts behind, which only their
+            // next start removes.
             revived = stage.revive().await;
             played
         };
@@ -156,7 +157,7 @@ impl Prover {
     }
 
     /// Prints a progress line on standard error, so that standard output holds only the result.
-    pub(super) fn tell(&self, line: &str) {
+    pub(super) fn print_progress(&self, line: &str) {
         let seconds = self.began.elapsed().as_secs();
         let _ = writeln!(std::io::stderr(), "{seconds:>4} s  {line}");
     }

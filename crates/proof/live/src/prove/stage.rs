@@ -14,7 +14,7 @@ use quorate_installation::processes::kill_family;
 
 use crate::drill::{LiveRegion, LiveTable};
 
-const WHOLE_WITHIN: Duration = Duration::from_secs(120);
+const HEALTHY_WITHIN: Duration = Duration::from_secs(120);
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// A handle on the first temporary region of `quorate prove`.
@@ -65,12 +65,12 @@ impl Stage {
         if down.is_empty() {
             return Ok(());
         }
-        self.whole().await
+        self.wait_healthy().await
     }
 
     /// Waits until all nodes are up and all replicas of the data are in sync.
-    pub(super) async fn whole(&self) -> anyhow::Result<()> {
-        let deadline = Instant::now() + WHOLE_WITHIN;
+    pub(super) async fn wait_healthy(&self) -> anyhow::Result<()> {
+        let deadline = Instant::now() + HEALTHY_WITHIN;
         loop {
             let lacks = match self.region.status().await {
                 Ok(status) => status.lacks(),

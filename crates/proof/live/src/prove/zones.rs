@@ -17,7 +17,7 @@ const TRIALS_MAX: usize = 6;
 /// Creates these scenarios' resources, then runs and reports each scenario.
 pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) -> anyhow::Result<()> {
     create(prover, stage, rows).await;
-    stage.whole().await?;
+    stage.wait_healthy().await?;
     let mut plain = rows.to_vec();
     plain.retain(|row| *row != Row::AuroraThreeCopies && !planned::ROWS.contains(row));
     // Put services with a single leader first, so that they choose the zone to kill. The others have leaders in every zone.
@@ -46,7 +46,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) -> anyhow:
 
 /// Creates all resources concurrently. A failure affects only the scenarios that use that resource.
 async fn create(prover: &Prover, stage: &Stage, rows: &[Row]) {
-    prover.tell("creating the resources");
+    prover.print_progress("creating the resources");
     let services = || -> BTreeSet<Service> {
         let open = prover.open(rows).into_iter();
         open.filter_map(Service::of).collect()
@@ -95,7 +95,7 @@ async fn lose_zone(
     zone: &ZoneName,
 ) -> anyhow::Result<()> {
     let names: Vec<_> = rows.iter().map(|row| row.name()).collect();
-    prover.tell(&format!("clients write: {}", names.join(", ")));
+    prover.print_progress(&format!("clients write: {}", names.join(", ")));
     let mut probed = Vec::new();
     for row in rows {
         probed.push((*row, parts(stage, *row, zone).await?));
@@ -107,14 +107,14 @@ async fn lose_zone(
         trial.leave_out(*row);
     }
     let strike = async {
-        prover.tell(&format!("killing {zone}"));
+        prover.print_progress(&format!("killing {zone}"));
         stage.kill_zone(zone).await
     };
-    let mend = async {
-        prover.tell(&format!("starting {zone} again"));
+    let heal = async {
+        prover.print_progress(&format!("starting {zone} again"));
         stage.start_zone(zone).await
     };
-    prover.report(trial.run(strike, mend, stage.whole()).await?);
+    prover.report(trial.run(strike, heal, stage.wait_healthy()).await?);
     Ok(())
 }
 
@@ -131,24 +131,24 @@ async fn lose_zone_and_copy(prover: &Prover, stage: &Stage) -> anyhow::Result<()
         .filter(|node| node.zone != zone && !node.voter)
         .min_by_key(|node| members.iter().any(|m| m.node.as_ref() == Some(&node.node)))
         .context("no zone has a second node")?;
-    prover.tell(&format!("clients write: {row}"));
+    prover.print_progress(&format!("clients write: {row}"));
     let probed = vec![(row, parts(stage, row, &zone).await?)];
     let trial = Trial::begin(probed, prover.phase).await?;
     let strike = async {
-        prover.tell(&format!("killing {} and {zone}", node.node));
+        prover.print_progress(&format!("killing {} and {zone}", node.node));
         // Kill the extra node first, so that the volume has no write quorum when the writer dies, and no reader is promoted in
         // vain.
         stage.kill_node(&node.node).await?;
         stage.kill_zone(&zone).await
     };
-    let mend = async {
-        prover.tell(&format!("starting {} again", node.node));
+    let heal = async {
+        prover.print_progress(&format!("starting {} again", node.node));
         stage.start_zone(&node.zone).await
     };
     let recover = async {
-        prover.tell(&format!("starting {zone} again"));
+        prover.print_progress(&format!("starting {zone} again"));
         stage.revive().await
     };
-    prover.report(trial.run(strike, mend, recover).await?);
+    prover.report(trial.run(strike, heal, recover).await?);
     Ok(())
 }

@@ -20,7 +20,7 @@ fn chain_end(base: Lsn, records: &BTreeMap<Lsn, Record>) -> Lsn {
 }
 
 /// Checks the invariants of one volume segment. `promised` is the highest epoch that its node has promised in a reply.
-pub(crate) fn copy_is_sound(
+pub(crate) fn copy_is_intact(
     state: &SegmentState,
     base: Lsn,
     scl: Lsn,
@@ -102,7 +102,7 @@ mod tests {
     fn each_broken_invariant_is_seen() {
         let check = |base, scl, of: &[(u64, u64, u64)], promised| {
             let promised = VolumeEpoch(promised);
-            copy_is_sound(&state(), Lsn(base), Lsn(scl), &records(of), promised).is_ok()
+            copy_is_intact(&state(), Lsn(base), Lsn(scl), &records(of), promised).is_ok()
         };
         assert!(check(3, 100, &[(5, 3, 1), (100, 5, 2)], 2));
         assert!(!check(3, 5, &[(5, 3, 1), (100, 5, 2)], 2), "SCL too low");

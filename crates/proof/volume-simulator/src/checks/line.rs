@@ -22,7 +22,10 @@ pub(crate) fn line_is_kept(before: &CutHistory, after: &CutHistory) -> Result<()
 
 /// Checks that the log is gapless up to the last recovery's truncation point, which must be a consistency point. Each record must
 /// come from the writer whose LSN range it is in, and follow its predecessor in its protection group.
-pub(crate) fn log_is_whole(history: &CutHistory, made: &BTreeMap<Lsn, Made>) -> Result<(), Breach> {
+pub(crate) fn log_is_complete(
+    history: &CutHistory,
+    made: &BTreeMap<Lsn, Made>,
+) -> Result<(), Breach> {
     let fail = |why: String| Err(Breach::NotAPrefix(format!("{why} by {history:?}")));
     let cuts = history.cuts();
     let mut last_of: BTreeMap<GroupIndex, Lsn> = BTreeMap::new();
@@ -100,18 +103,18 @@ mod tests {
             .with(cut(1, 0, 1))
             .with(cut(3, 2, 100));
         let whole = BTreeMap::from([made(1, 1, false), made(2, 1, true)]);
-        assert!(log_is_whole(&history, &whole).is_ok());
+        assert!(log_is_complete(&history, &whole).is_ok());
         let hole = BTreeMap::from([made(2, 1, true)]);
-        assert!(log_is_whole(&history, &hole).is_err());
+        assert!(log_is_complete(&history, &hole).is_err());
         let stranger = BTreeMap::from([made(1, 2, false), made(2, 1, true)]);
-        assert!(log_is_whole(&history, &stranger).is_err());
+        assert!(log_is_complete(&history, &stranger).is_err());
         let unlinked = BTreeMap::from([made(1, 1, true), made(2, 1, true)]);
         let unlinked = unlinked.into_iter().map(|(lsn, made)| {
             let group = GroupIndex(lsn.0 as u32);
             (lsn, Made { group, ..made })
         });
-        assert!(log_is_whole(&history, &unlinked.collect()).is_err());
+        assert!(log_is_complete(&history, &unlinked.collect()).is_err());
         let inside = BTreeMap::from([made(1, 1, true), made(2, 1, false)]);
-        assert!(log_is_whole(&history, &inside).is_err());
+        assert!(log_is_complete(&history, &inside).is_err());
     }
 }

@@ -8,8 +8,8 @@ mod pages;
 use quorate_volume::protocol::{Lsn, VolumeEpoch};
 
 pub(crate) use acknowledged::acknowledged_is_kept;
-pub(crate) use copy::copy_is_sound;
-pub(crate) use line::{line_is_kept, log_is_whole};
+pub(crate) use copy::copy_is_intact;
+pub(crate) use line::{line_is_kept, log_is_complete};
 pub(crate) use pages::page_is_right;
 
 /// A violated guarantee.

@@ -33,7 +33,7 @@ pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
         engines: &engines,
         tries: !args.no_trial,
     };
-    let mut shown = ProgressDisplay::default();
+    let mut progress = ProgressDisplay::default();
     match (args.image, args.archive, args.root) {
         (Some(name), _, _) => {
             let registry = Registry {
@@ -41,13 +41,16 @@ pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
                 login: args.user.map(login).transpose()?,
             };
             let growing = engines.store.grow()?;
-            let image = pull(&registry, &name, growing.folder(), &mut |at| shown.show(at)).await?;
-            adding.add_image(growing, &image, &mut shown).await
+            let image = pull(&registry, &name, growing.folder(), &mut |at| {
+                progress.show(at)
+            })
+            .await?;
+            adding.add_image(growing, &image, &mut progress).await
         }
         (None, Some(file), _) => {
             let image = open_archive(&file)?;
             adding
-                .add_image(engines.store.grow()?, &image, &mut shown)
+                .add_image(engines.store.grow()?, &image, &mut progress)
                 .await
         }
         (None, None, Some(root)) => adding.add_root(&root).await,
@@ -97,10 +100,10 @@ impl Adding<'_> {
         &self,
         growing: GrowingRoot,
         image: &Image,
-        shown: &mut ProgressDisplay,
+        progress: &mut ProgressDisplay,
     ) -> anyhow::Result<()> {
         let root = growing.folder().join("root");
-        unpack(image, &root, &mut |at| shown.show(at))?;
+        unpack(image, &root, &mut |at| progress.show(at))?;
         let found = find(self.engines, &root)?;
         ensure!(
             !found.is_empty(),
@@ -187,14 +190,14 @@ impl ProgressDisplay {
                 bytes,
                 size,
             } => {
-                let is_whole = bytes >= size;
+                let is_complete = bytes >= size;
                 let is_due = self.last.is_none_or(|last| last.elapsed() > SHOW_EVERY);
-                let is_shown = is_whole || (is_due && out.is_terminal());
-                if !is_shown {
+                let is_visible = is_complete || (is_due && out.is_terminal());
+                if !is_visible {
                     return;
                 }
                 self.last = Some(Instant::now());
-                let end = if is_whole { "\n" } else { "\r" };
+                let end = if is_complete { "\n" } else { "\r" };
                 let mib = |bytes: u64| bytes.div_ceil(1 << 20);
                 let bytes = mib(bytes);
                 let size = mib(size);

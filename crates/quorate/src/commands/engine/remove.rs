@@ -49,8 +49,8 @@ pub(super) async fn remove(
     })?;
     if !force {
         for region in layout.regions() {
-            let asked = tokio::time::timeout(ANSWER_WAIT, users(&layout, &region, engine)).await;
-            let users = asked
+            let reply = tokio::time::timeout(ANSWER_WAIT, users(&layout, &region, engine)).await;
+            let users = reply
                 .map_err(anyhow::Error::from)
                 .flatten()
                 .with_context(|| {

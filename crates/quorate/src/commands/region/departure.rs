@@ -11,17 +11,17 @@ use quorate_installation::patience::patiently;
 use quorate_installation::reach::GatewayRegion;
 use quorate_region::PeerRole;
 
-use crate::cli::OfficeOptions;
+use crate::cli::AdminOptions;
+use crate::commands::region::admin::{AdminFolder, Heard};
 use crate::commands::region::left::left_on;
-use crate::commands::region::office::{Heard, Office};
 use crate::table::say;
 
 /// The polling interval while a node drains.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// Cancels a drain, so that resources can be placed on the node again.
-pub(super) async fn stay(options: &OfficeOptions, node: &NodeId) -> anyhow::Result<()> {
-    let region = Office::open(options)?.reach()?;
+pub(super) async fn stay(options: &AdminOptions, node: &NodeId) -> anyhow::Result<()> {
+    let region = AdminFolder::open(options)?.reach()?;
     let catalog = region.remote.catalog();
     let txn = Txn::new().discard::<Leaving>(node.as_str());
     patiently(|| catalog.commit(txn.clone())).await?;
@@ -33,14 +33,14 @@ pub(super) async fn stay(options: &OfficeOptions, node: &NodeId) -> anyhow::Resu
 
 /// Drains a node: moves its database and cache members, volume segments and table partitions to other nodes. Returns when none is
 /// left.
-pub(super) async fn drain(options: &OfficeOptions, node: &NodeId) -> anyhow::Result<()> {
-    let (office, region) = Office::connect(options).await?;
-    empty(&office, &region, node).await
+pub(super) async fn drain(options: &AdminOptions, node: &NodeId) -> anyhow::Result<()> {
+    let (admin, region) = AdminFolder::connect(options).await?;
+    empty(&admin, &region, node).await
 }
 
-async fn empty(office: &Office, region: &GatewayRegion, node: &NodeId) -> anyhow::Result<()> {
-    let name = &office.map.region;
-    office
+async fn empty(admin: &AdminFolder, region: &GatewayRegion, node: &NodeId) -> anyhow::Result<()> {
+    let name = &admin.map.region;
+    admin
         .map
         .node(node)
         .with_context(|| format!("{name} has no node {node}"))?;
@@ -49,7 +49,7 @@ async fn empty(office: &Office, region: &GatewayRegion, node: &NodeId) -> anyhow
     let leaves = |other: &NodeId| leaving.iter().any(|l| l.id == other.as_str());
     if !leaves(node) {
         let heard = Heard::from(region).await?;
-        let mut others = office.map.nodes.iter().filter(|other| other.id != *node);
+        let mut others = admin.map.nodes.iter().filter(|other| other.id != *node);
         ensure!(
             others.any(|other| {
                 let id = &other.id;
@@ -65,25 +65,25 @@ async fn empty(office: &Office, region: &GatewayRegion, node: &NodeId) -> anyhow
     say(&format!(
         "Draining {node}. Draining continues if you stop this command; `--undo` cancels it."
     ));
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     loop {
         let left = patiently(|| left_on(&catalog, node)).await?;
         if left.is_empty() {
             say(&format!("Nothing is left on {node}."));
             return Ok(());
         }
-        if left != told {
+        if left != reported {
             say(&format!("left: {}", left.join("; ")));
-            told = left;
+            reported = left;
         }
         tokio::time::sleep(POLL_EVERY).await;
     }
 }
 
 /// Takes a node out of the region once it holds nothing.
-pub(super) async fn remove(options: &OfficeOptions, node: &NodeId) -> anyhow::Result<()> {
-    let (mut office, region) = Office::connect(options).await?;
-    let Some(known) = office.map.node(node) else {
+pub(super) async fn remove(options: &AdminOptions, node: &NodeId) -> anyhow::Result<()> {
+    let (mut admin, region) = AdminFolder::connect(options).await?;
+    let Some(known) = admin.map.node(node) else {
         // An earlier attempt already removed the node.
         say(&format!("{node} is not in the region."));
         return Ok(());
@@ -96,13 +96,13 @@ pub(super) async fn remove(options: &OfficeOptions, node: &NodeId) -> anyhow::Re
         region.identity.role != PeerRole::gateway_of(node),
         "{node} would refuse itself: run this command on another host"
     );
-    empty(&office, &region, node).await?;
+    empty(&admin, &region, node).await?;
 
     let refuse = |directory: &mut quorate_region::Directory| {
-        office.refuse_host(directory, node);
+        admin.refuse_host(directory, node);
         directory.nodes.remove(node);
     };
-    office.change(&region, refuse).await?;
+    admin.change(&region, refuse).await?;
     let id = node.as_str();
     let txn = Txn::new()
         .discard::<NodeRecord>(id)
@@ -113,8 +113,8 @@ pub(super) async fn remove(options: &OfficeOptions, node: &NodeId) -> anyhow::Re
         .discard::<Leaving>(id);
     let catalog = region.remote.catalog();
     patiently(|| catalog.commit(txn.clone())).await?;
-    office.map.nodes.retain(|known| known.id != *node);
-    office.save()?;
+    admin.map.nodes.retain(|known| known.id != *node);
+    admin.save()?;
     say(&format!(
         "{node} was removed from the region, and its calls are refused. Stop it, and delete its folder."
     ));

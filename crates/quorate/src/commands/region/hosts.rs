@@ -12,17 +12,17 @@ use quorate_dynamodb::model::{HomeId, NodeHome};
 use quorate_installation::region_setup::parse_node;
 use quorate_region::{Directory, PeerRole};
 
-use crate::cli::{OfficeOptions, ProcessOption};
-use crate::commands::region::office::{Heard, Office};
+use crate::cli::{AdminOptions, ProcessOption};
+use crate::commands::region::admin::{AdminFolder, Heard};
 use crate::node::GENERATION_KEY;
 use crate::table::say;
 
 /// Adds a node to a zone.
-pub(super) async fn add(options: &OfficeOptions, node: &str, out: &Path) -> anyhow::Result<()> {
-    let (mut office, region) = Office::connect(options).await?;
-    let info = parse_node(&office.map.region, node)?;
+pub(super) async fn add(options: &AdminOptions, node: &str, out: &Path) -> anyhow::Result<()> {
+    let (mut admin, region) = AdminFolder::connect(options).await?;
+    let info = parse_node(&admin.map.region, node)?;
     ensure!(
-        office.map.zones().contains(&info.id.zone()),
+        admin.map.zones().contains(&info.id.zone()),
         "{} is in none of the region's zones",
         info.id
     );
@@ -33,7 +33,7 @@ pub(super) async fn add(options: &OfficeOptions, node: &str, out: &Path) -> anyh
         "{} already exists and is running",
         info.id
     );
-    match office.map.node(&info.id) {
+    match admin.map.node(&info.id) {
         // The node is already listed: an earlier attempt was interrupted, or its join token was never used.
         Some(known) => ensure!(
             known.address == info.address,
@@ -41,27 +41,27 @@ pub(super) async fn add(options: &OfficeOptions, node: &str, out: &Path) -> anyh
             info.id,
             known.address
         ),
-        None => office.map.nodes.push(info.clone()),
+        None => admin.map.nodes.push(info.clone()),
     }
-    office.place(&info, out).await
+    admin.place(&info, out).await
 }
 
 /// Moves a node from a permanently lost host to a new one.
 pub(super) async fn replace(
-    options: &OfficeOptions,
+    options: &AdminOptions,
     node: &NodeId,
     address: Option<SocketAddr>,
     out: &Path,
 ) -> anyhow::Result<()> {
-    let (mut office, region) = Office::connect(options).await?;
+    let (mut admin, region) = AdminFolder::connect(options).await?;
 
     let heard = Heard::from(&region).await?;
     ensure!(
         heard.session(node).is_none(),
         "{node} is alive. Stop it before you replace its host. To keep the host and get a new token, use `quorate region renew`"
     );
-    let map = office.map.clone();
-    let known = office.map.nodes.iter_mut().find(|known| known.id == *node);
+    let map = admin.map.clone();
+    let known = admin.map.nodes.iter_mut().find(|known| known.id == *node);
     let known = known.with_context(|| format!("{} has no node {node}", map.region))?;
     // After `region survive` has cut the region down to one zone, the lost node has no Raft vote. Replacing it then needs no other
     // voter.
@@ -75,7 +75,7 @@ pub(super) async fn replace(
     }
     known.address = address.unwrap_or(known.address);
     let moved = known.clone();
-    office.place(&moved, out).await?;
+    admin.place(&moved, out).await?;
     let address = moved.address;
     say(&format!(
         "The old host is refused from now on. Start the new host at {address} with this token. The data of {node} is rebuilt there."
@@ -85,15 +85,15 @@ pub(super) async fn replace(
 
 /// Issues a new token; older ones stay valid until they are revoked.
 pub(super) async fn renew(
-    options: &OfficeOptions,
+    options: &AdminOptions,
     of: ProcessOption,
     out: &Path,
 ) -> anyhow::Result<()> {
-    let (office, region) = Office::connect(options).await?;
-    let role = office.role(of)?;
+    let (admin, region) = AdminFolder::connect(options).await?;
+    let role = admin.role(of)?;
 
     let issue = |directory: &mut Directory| {
-        for role in office.with_gateway(&role) {
+        for role in admin.with_gateway(&role) {
             directory
                 .processes
                 .entry(role.certificate_name())
@@ -106,9 +106,9 @@ pub(super) async fn renew(
         PeerRole::Neighbour(_) => "Run `quorate region link` with this token in that region",
         _ => "Restart the process with --join and this token",
     };
-    let ca = office.ca().await?;
-    let directory = office.change(&region, issue).await?;
-    office.write_token(&ca, &directory, role, out)?;
+    let ca = admin.ca().await?;
+    let directory = admin.change(&region, issue).await?;
+    admin.write_token(&ca, &directory, role, out)?;
     say(&format!(
         "{next}, then refuse the older ones with `quorate region revoke`."
     ));
@@ -116,9 +116,9 @@ pub(super) async fn renew(
 }
 
 /// Refuses all tokens of a process but the newest.
-pub(super) async fn revoke(options: &OfficeOptions, of: ProcessOption) -> anyhow::Result<()> {
-    let (office, region) = Office::connect(options).await?;
-    let role = office.role(of)?;
+pub(super) async fn revoke(options: &AdminOptions, of: ProcessOption) -> anyhow::Result<()> {
+    let (admin, region) = AdminFolder::connect(options).await?;
+    let role = admin.role(of)?;
 
     let newest = region.remote.catalog();
     let newest = newest
@@ -140,7 +140,7 @@ pub(super) async fn revoke(options: &OfficeOptions, of: ProcessOption) -> anyhow
         );
     }
     let refuse = |directory: &mut Directory| {
-        for role in office.with_gateway(&role) {
+        for role in admin.with_gateway(&role) {
             let generations = directory
                 .processes
                 .entry(role.certificate_name())
@@ -148,7 +148,7 @@ pub(super) async fn revoke(options: &OfficeOptions, of: ProcessOption) -> anyhow
             generations.accepted = generations.issued;
         }
     };
-    office.change(&region, refuse).await?;
+    admin.change(&region, refuse).await?;
     say("Only the newest token is valid from now on.");
     Ok(())
 }

@@ -1,10 +1,10 @@
 //! `region`: laying out a region over several hosts, and changing its hosts while it runs.
 
+mod admin;
 mod departure;
 mod hosts;
 mod left;
 mod neighbours;
-mod office;
 mod recovery;
 mod setup;
 
@@ -21,25 +21,21 @@ pub(crate) async fn region(args: RegionArgs) -> anyhow::Result<()> {
             nodes,
         } => setup::create(&data.layout()?, region, &nodes),
         RegionCommand::Token {
-            office,
+            admin,
             process,
             out,
-        } => setup::token(&office, process, &out).await,
-        RegionCommand::Link { office, token } => neighbours::link(&office, &token).await,
-        RegionCommand::Unlink { office, neighbour } => {
-            neighbours::unlink(&office, &neighbour).await
-        }
-        RegionCommand::Add { office, node, out } => hosts::add(&office, &node, &out).await,
+        } => setup::token(&admin, process, &out).await,
+        RegionCommand::Link { admin, token } => neighbours::link(&admin, &token).await,
+        RegionCommand::Unlink { admin, neighbour } => neighbours::unlink(&admin, &neighbour).await,
+        RegionCommand::Add { admin, node, out } => hosts::add(&admin, &node, &out).await,
         RegionCommand::Replace {
-            office,
+            admin,
             node,
             address,
             out,
-        } => hosts::replace(&office, &node, address, &out).await,
-        RegionCommand::Drain { office, node, undo } if undo => {
-            departure::stay(&office, &node).await
-        }
-        RegionCommand::Drain { office, node, .. } => departure::drain(&office, &node).await,
+        } => hosts::replace(&admin, &node, address, &out).await,
+        RegionCommand::Drain { admin, node, undo } if undo => departure::stay(&admin, &node).await,
+        RegionCommand::Drain { admin, node, .. } => departure::drain(&admin, &node).await,
         RegionCommand::Survive {
             data,
             config,
@@ -54,14 +50,14 @@ pub(crate) async fn region(args: RegionArgs) -> anyhow::Result<()> {
             )
             .await
         }
-        RegionCommand::ArchiveKey { office } => recovery::archive_key(&office).await,
-        RegionCommand::AdoptArchive { office } => recovery::adopt_archive(&office).await,
-        RegionCommand::Remove { office, node } => departure::remove(&office, &node).await,
+        RegionCommand::ArchiveKey { admin } => recovery::archive_key(&admin).await,
+        RegionCommand::AdoptArchive { admin } => recovery::adopt_archive(&admin).await,
+        RegionCommand::Remove { admin, node } => departure::remove(&admin, &node).await,
         RegionCommand::Renew {
-            office,
+            admin,
             process,
             out,
-        } => hosts::renew(&office, process, &out).await,
-        RegionCommand::Revoke { office, process } => hosts::revoke(&office, process).await,
+        } => hosts::renew(&admin, process, &out).await,
+        RegionCommand::Revoke { admin, process } => hosts::revoke(&admin, process).await,
     }
 }

@@ -6,12 +6,12 @@ use quorate_base::RegionName;
 use quorate_installation::links;
 use quorate_region::Identity;
 
-use crate::cli::OfficeOptions;
-use crate::commands::region::office::Office;
+use crate::cli::AdminOptions;
+use crate::commands::region::admin::AdminFolder;
 use crate::table::say;
 
-pub(super) async fn link(options: &OfficeOptions, token: &Path) -> anyhow::Result<()> {
-    let region = Office::open(options)?.reach()?;
+pub(super) async fn link(options: &AdminOptions, token: &Path) -> anyhow::Result<()> {
+    let region = AdminFolder::open(options)?.reach()?;
     let identity = Identity::load(token)?;
     links::link(&region, &identity).await?;
     say(&format!(
@@ -22,8 +22,8 @@ pub(super) async fn link(options: &OfficeOptions, token: &Path) -> anyhow::Resul
     Ok(())
 }
 
-pub(super) async fn unlink(options: &OfficeOptions, neighbour: &RegionName) -> anyhow::Result<()> {
-    let region = Office::open(options)?.reach()?;
+pub(super) async fn unlink(options: &AdminOptions, neighbour: &RegionName) -> anyhow::Result<()> {
+    let region = AdminFolder::open(options)?.reach()?;
     links::change(&region, neighbour, |link| link.token = None).await?;
     say(&format!(
         "The global tables of {} continue without {neighbour}.",

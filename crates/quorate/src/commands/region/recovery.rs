@@ -8,10 +8,10 @@ use quorate_installation::data_key::RootKeys;
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
 use quorate_rds::model::reported_name;
-use quorate_recovery::{Outlook, Survival, adopt, protect};
+use quorate_recovery::{ResourceRecovery, Survival, adopt, protect};
 
-use crate::cli::OfficeOptions;
-use crate::commands::region::office::Office;
+use crate::cli::AdminOptions;
+use crate::commands::region::admin::AdminFolder;
 use crate::table::{print_table, say};
 
 /// Warns of possible data loss, asks for confirmation, and reduces the region to its surviving zone.
@@ -23,7 +23,7 @@ pub(super) async fn survive(
 ) -> anyhow::Result<()> {
     let _lock = layout.take_lock()?;
     let plan = Survival::plan(layout, RootKeys::of(config)?, zone).await?;
-    let row = |Outlook { kind, fate }: &Outlook| {
+    let row = |ResourceRecovery { kind, fate }: &ResourceRecovery| {
         let as_of = fate
             .as_of
             .map(|at| format!(", as of {at}"))
@@ -74,9 +74,9 @@ pub(super) async fn survive(
     Ok(())
 }
 
-pub(super) async fn archive_key(options: &OfficeOptions) -> anyhow::Result<()> {
+pub(super) async fn archive_key(options: &AdminOptions) -> anyhow::Result<()> {
     let layout = options.data.layout()?;
-    let region = Office::open(options)?.reach()?;
+    let region = AdminFolder::open(options)?.reach()?;
     protect(&layout, &region).await?;
     say(&format!(
         "{} is the key of {}. Keep a copy elsewhere: `quorate restore` needs it.",
@@ -86,7 +86,7 @@ pub(super) async fn archive_key(options: &OfficeOptions) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(super) async fn adopt_archive(options: &OfficeOptions) -> anyhow::Result<()> {
+pub(super) async fn adopt_archive(options: &AdminOptions) -> anyhow::Result<()> {
     let layout = options.data.layout()?;
     let first = layout.pick_region(options.region.clone())?;
     let others = layout

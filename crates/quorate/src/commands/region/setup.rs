@@ -9,8 +9,8 @@ use quorate_installation::layout::Layout;
 use quorate_installation::region_setup::{create_region, make_open_folder, parse_node};
 use quorate_region::{Identity, RegionMap};
 
-use crate::cli::{OfficeOptions, ProcessOption};
-use crate::commands::region::office::{Office, hand_out};
+use crate::cli::{AdminOptions, ProcessOption};
+use crate::commands::region::admin::{AdminFolder, hand_out};
 use crate::table::say;
 
 /// Creates a region's certificate authority and its list of nodes.
@@ -39,13 +39,13 @@ pub(super) fn create(layout: &Layout, region: RegionName, nodes: &[String]) -> a
 
 /// Writes a join token of the process's current generation.
 pub(super) async fn token(
-    options: &OfficeOptions,
+    options: &AdminOptions,
     of: ProcessOption,
     out: &Path,
 ) -> anyhow::Result<()> {
-    let office = Office::open(options)?;
-    let role = office.role(of)?;
-    let generation = office.directory()?.generations(&role.certificate_name());
-    let identity = Identity::issue(&office.ca().await?, &office.map, role, generation.issued)?;
+    let admin = AdminFolder::open(options)?;
+    let role = admin.role(of)?;
+    let generation = admin.directory()?.generations(&role.certificate_name());
+    let identity = Identity::issue(&admin.ca().await?, &admin.map, role, generation.issued)?;
     hand_out(&identity, out)
 }

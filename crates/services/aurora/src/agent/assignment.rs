@@ -108,7 +108,7 @@ impl Assignment {
 
     /// The cluster topology that engines report to clients: the writer first, then the running readers, each with its name and its
     /// resource id's suffix. Empty while there is no writer.
-    pub(super) fn members_told(&self) -> String {
+    pub(super) fn reported_members(&self) -> String {
         let cluster = self.cluster();
         let Some(writer) = &cluster.writer else {
             return String::new();
@@ -177,25 +177,25 @@ impl Assignment {
         host: &AuroraHost,
         change: impl Fn(&Cluster, &At<'_>) -> Option<Cluster>,
     ) -> Result<(), StepError> {
-        self.change_and_tell(host, None, change).await
+        self.change_with_event(host, None, change).await
     }
 
-    /// Applies `change` to the cluster's record and endpoints, and emits the event `told` if something changed.
-    pub(super) async fn change_and_tell(
+    /// Applies `change` to the cluster's record and endpoints, and emits `event` if something changed.
+    pub(super) async fn change_with_event(
         &self,
         host: &AuroraHost,
-        told: Option<(&str, EventCategory)>,
+        event: Option<(&str, EventCategory)>,
         change: impl Fn(&Cluster, &At<'_>) -> Option<Cluster>,
     ) -> Result<(), StepError> {
-        self.try_change(host, told, change).await.map(|_| ())
+        self.try_change(host, event, change).await.map(|_| ())
     }
 
-    /// Applies `change` to the cluster's record and endpoints, and emits the event `told` if something changed. Returns whether it
-    /// did.
+    /// Applies `change` to the cluster's record and endpoints, and emits `draft` as an event if something changed. Returns whether
+    /// it did.
     pub(super) async fn try_change(
         &self,
         host: &AuroraHost,
-        told: Option<(&str, EventCategory)>,
+        draft: Option<(&str, EventCategory)>,
         change: impl Fn(&Cluster, &At<'_>) -> Option<Cluster>,
     ) -> Result<bool, StepError> {
         let catalog = &host.base.catalog;
@@ -216,7 +216,7 @@ impl Assignment {
                 return Ok(false);
             };
             let mut txn = records::change(&read, &record);
-            if let Some((message, category)) = told {
+            if let Some((message, category)) = draft {
                 let owner = &host.base.config.owner;
                 let (id, event) = cluster_event(at.now, owner, &read.id, message, category);
                 txn = txn.put(&id, &event);

@@ -47,7 +47,7 @@ impl Driven for Member {
         let work = (step == MemberStep::Initialize).then_some(Work::Build);
         if !self.host.base.turns.admits(&mut turn, work) {
             self.turn = turn;
-            self.tell_waiting(&assignment, QUEUED);
+            self.report_waiting(&assignment, QUEUED);
             return Ok(Progress::Waiting);
         }
         if !matches!(step, MemberStep::Supervise | MemberStep::Upgrade) {
@@ -103,7 +103,7 @@ impl Driven for Member {
 
     async fn failed(&mut self, error: StepError) {
         tracing::warn!(resource = %self.resource_id, %error, "a step failed and will be retried");
-        self.tell_trouble(error.to_string());
+        self.report_trouble(error.to_string());
         self.note_failure(&error).await;
     }
 

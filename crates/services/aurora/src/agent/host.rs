@@ -65,7 +65,7 @@ pub(super) struct MountHandle {
     pub(super) orders: mpsc::Sender<MountOrder>,
     pub(super) state: watch::Receiver<MountState>,
     /// The placement of the volume's segments, as last sent to the mount process.
-    pub(super) told: Arc<Mutex<Option<Layout>>>,
+    pub(super) sent_layout: Arc<Mutex<Option<Layout>>>,
 }
 
 impl AuroraHost {

@@ -55,8 +55,8 @@ impl Lags {
         }
     }
 
-    /// Appends each reader's lag to the topology from [`Assignment::members_told`]. A lag is at least 1 ms, because ProxySQL treats
-    /// only members with a lag above 0 as readers.
+    /// Appends each reader's lag to the topology from [`Assignment::reported_members`]. A lag is at least 1 ms, because ProxySQL
+    /// treats only members with a lag above 0 as readers.
     pub(super) fn added_to(&self, members: &str) -> String {
         let with_lag = |member: &str| match member
             .split_once(' ')

@@ -373,7 +373,7 @@ impl Member {
     }
 
     /// Sends the member's status report to the catalog's leader with the next lease renewal, or at once if it is urgent.
-    pub(super) fn tell(&mut self, report: AuroraMemberReport) {
+    pub(super) fn send_report(&mut self, report: AuroraMemberReport) {
         let urgent = report.engine != self.report.engine
             || report.epoch != self.report.epoch
             || report.gave_up != self.report.gave_up;
@@ -395,7 +395,7 @@ impl Member {
         detail: Option<String>,
     ) {
         let epoch = assignment.epoch();
-        self.tell(AuroraMemberReport {
+        self.send_report(AuroraMemberReport {
             engine,
             epoch,
             gave_up: self.gave_up == Some(epoch),
@@ -405,11 +405,11 @@ impl Member {
         });
     }
 
-    pub(super) fn tell_trouble(&mut self, trouble: String) {
+    pub(super) fn report_trouble(&mut self, trouble: String) {
         let report = AuroraMemberReport {
             detail: Some(trouble),
             ..self.report.clone()
         };
-        self.tell(report);
+        self.send_report(report);
     }
 }

@@ -76,9 +76,9 @@ impl MountProcess {
         let stdout = child.stdout.take().expect("it was piped");
         write_line(&mut stdin, spec).await.map_err(failed())?;
         let (orders, waiting) = mpsc::channel(ORDERS_MAX);
-        let (told, state) = watch::channel(MountState::default());
+        let (sender, state) = watch::channel(MountState::default());
         tokio::spawn(give_orders(stdin, waiting));
-        tokio::spawn(hear(stdout, told));
+        tokio::spawn(hear(stdout, sender));
         Ok(MountProcess {
             child,
             mountpoint: spec.mountpoint.clone(),
@@ -177,18 +177,18 @@ async fn give_orders(mut stdin: ChildStdin, mut waiting: mpsc::Receiver<MountOrd
     }
 }
 
-async fn hear(stdout: ChildStdout, told: watch::Sender<MountState>) {
+async fn hear(stdout: ChildStdout, reported: watch::Sender<MountState>) {
     let started = Instant::now();
     let mut lines = BufReader::new(stdout).lines();
     while let Ok(Some(line)) = lines.next_line().await {
         match serde_json::from_str(&line) {
             Ok(news) => {
-                told.send_modify(|state| take(state, news, started.elapsed()));
+                reported.send_modify(|state| take(state, news, started.elapsed()));
             }
             Err(e) => tracing::error!(error = %e, "a mount process sent an unknown message"),
         }
     }
-    told.send_modify(|state| {
+    reported.send_modify(|state| {
         let why = || ENDED.to_owned();
         state.ended.get_or_insert_with(why);
     });

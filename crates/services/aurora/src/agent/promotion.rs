@@ -34,7 +34,7 @@ impl Member {
         self.report_state(assignment, AuroraEngineState::Mounting, None);
         if let Some(handle) = self.host.mounts().get_mut(&self.resource_id) {
             handle.at = Some(assignment.epoch());
-            *handle.told.lock().expect("no holder panics") = None;
+            *handle.sent_layout.lock().expect("no holder panics") = None;
         }
         let mount = self.mount.as_mut().expect("only a mounted reader seals");
         mount.at = Some(assignment.epoch());

@@ -48,7 +48,7 @@ impl Member {
             return Ok(Progress::Done);
         };
         let following = server.cluster.following().await?;
-        self.tell(AuroraMemberReport {
+        self.send_report(AuroraMemberReport {
             engine: AuroraEngineState::Reading,
             epoch: assignment.epoch(),
             gave_up: false,

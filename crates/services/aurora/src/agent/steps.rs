@@ -54,7 +54,7 @@ impl Member {
             MemberStep::Promote => self.promote(assignment).await?,
             MemberStep::Remount => self.remount(assignment).await,
             MemberStep::MountReader if self.rests() => {
-                self.tell_waiting(assignment, "the last mount was unusable");
+                self.report_waiting(assignment, "the last mount was unusable");
                 return Ok(Progress::Waiting);
             }
             MemberStep::MountReader => return self.mount_reader(assignment).await,
@@ -69,14 +69,14 @@ impl Member {
             }
             MemberStep::Supervise => return self.supervise_reader(assignment).await,
             MemberStep::Wait(why) => {
-                self.tell_waiting(assignment, why);
+                self.report_waiting(assignment, why);
                 return Ok(Progress::Waiting);
             }
         }
         Ok(Progress::Done)
     }
 
-    pub(super) fn tell_waiting(&mut self, assignment: &Assignment, why: &str) {
+    pub(super) fn report_waiting(&mut self, assignment: &Assignment, why: &str) {
         let opening = self.mount_state().and_then(|state| state.opening);
         let state = if self.mount.is_some() {
             AuroraEngineState::Mounting
@@ -184,7 +184,7 @@ impl Member {
         if matches!(mode, MountMode::Reader { follows: true, .. })
             && self.awaits_checkpoint(assignment).await
         {
-            self.tell_waiting(assignment, "waiting for the writer's checkpoint");
+            self.report_waiting(assignment, "waiting for the writer's checkpoint");
             return Ok(Progress::Waiting);
         }
         self.start_mount(assignment, mode, None).await?;
@@ -239,7 +239,7 @@ impl Member {
             at,
             orders: process.orders(),
             state: process.state(),
-            told: Arc::new(Mutex::new(Some(layout))),
+            sent_layout: Arc::new(Mutex::new(Some(layout))),
         };
         self.host
             .mounts()

@@ -101,9 +101,9 @@ mod tests {
         let stuck = status(10, 12, [10, 10, 10, 12, 12, 12]);
         assert_eq!(watch.poll(&stuck, start), None);
         assert_eq!(watch.poll(&stuck, start + STALL / 2), None);
-        let told = watch.poll(&stuck, start + STALL);
+        let reported = watch.poll(&stuck, start + STALL);
         let expected = "storage: fewer than four segments of protection group 1 answer";
-        assert_eq!(told.as_deref(), Some(expected));
+        assert_eq!(reported.as_deref(), Some(expected));
         assert_eq!(watch.poll(&status(12, 12, [12; 6]), start + STALL), None);
     }
 
@@ -124,7 +124,7 @@ mod tests {
         let start = Instant::now();
         let alone = status(10, 12, [10; 6]);
         assert_eq!(watch.poll(&alone, start), None);
-        let told = watch.poll(&alone, start + STALL);
-        assert_eq!(told.as_deref(), Some("storage: no segment answers"));
+        let reported = watch.poll(&alone, start + STALL);
+        assert_eq!(reported.as_deref(), Some("storage: no segment answers"));
     }
 }

@@ -55,9 +55,9 @@ impl Member {
             UpgradeStage::Checking => {
                 let message =
                     "The pre-check finished for the database cluster engine version upgrade.";
-                let told = Some((message, EventCategory::Maintenance));
+                let event = Some((message, EventCategory::Maintenance));
                 assignment
-                    .change_and_tell(&self.host, told, |cluster, at| {
+                    .change_with_event(&self.host, event, |cluster, at| {
                         let mut record = written_by(cluster, at)?;
                         let major = &mut record.upgrades.present.as_mut()?.major;
                         let is_news = major.stage == UpgradeStage::Checking;
@@ -102,9 +102,9 @@ impl Member {
             upgrading.before_stop().await?;
         }
         let message = "Upgrade in progress: Upgrading writer.";
-        let told = Some((message, EventCategory::Maintenance));
+        let event = Some((message, EventCategory::Maintenance));
         assignment
-            .change_and_tell(&self.host, told, records::member_builds)
+            .change_with_event(&self.host, event, records::member_builds)
             .await?;
         self.end_engine(Stop::InOrder).await;
         match &mut self.upgrading {
@@ -211,9 +211,9 @@ impl Member {
             assignment.cluster().settings.engine_version
         );
         tracing::warn!(member = %assignment.name(), message);
-        let told = Some((message.as_str(), EventCategory::Failure));
+        let event = Some((message.as_str(), EventCategory::Failure));
         assignment
-            .change_and_tell(&self.host, told, |cluster, at| {
+            .change_with_event(&self.host, event, |cluster, at| {
                 let mut record = written_by(cluster, at)?;
                 record.upgrades.present.take()?;
                 Some(record)

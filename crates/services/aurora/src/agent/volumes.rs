@@ -11,7 +11,7 @@ use quorate_rds::clusters::model::{
 };
 use quorate_rds::clusters::records;
 use quorate_volume::protocol::{Complete, GroupIndex, Lsn, MembershipEpoch, SegmentId, VolumeId};
-use quorate_volume::{Birth, Fork, Layout, SegmentStatus};
+use quorate_volume::{Fork, Layout, SegmentInit, SegmentStatus};
 
 use crate::agent::host::{AuroraHost, MountHandle};
 use crate::agent::layout::layout_of;
@@ -102,7 +102,7 @@ async fn arrange(host: &AuroraHost, volume: &VolumeId) -> Result<(), CatalogErro
     };
     if let Some(layout) = layout_of(view, volume)? {
         make_segments(host, &layout, &stored).await?;
-        tell_mounts(host, &layout)?;
+        send_layout(host, &layout)?;
     }
     let Some(record) = wanted_groups(host, volume)
         .and_then(|wanted| records::volume_wants(&stored.record, wanted))
@@ -189,11 +189,11 @@ fn makes_some(volume: &Volume, id: &VolumeId, node: &NodeId) -> bool {
 
 /// Decides how a segment is created. One that was to be forked from a clone's source may start empty once the volume is `restored`:
 /// a write quorum of its group has been forked by then.
-fn birth(volume: &Volume, index: GroupIndex, copy: u32, restored: bool) -> Birth {
+fn birth(volume: &Volume, index: GroupIndex, copy: u32, restored: bool) -> SegmentInit {
     let at = index.0 as usize;
     let is_made = |group: &Group| group.made.contains(&copy);
     if volume.groups.get(at).is_some_and(is_made) {
-        return Birth::Made;
+        return SegmentInit::Made;
     }
     let forked = volume.origin.as_ref().and_then(|origin| {
         let group = origin.groups.get(at)?;
@@ -213,7 +213,7 @@ fn birth(volume: &Volume, index: GroupIndex, copy: u32, restored: bool) -> Birth
             or_empty: restored && volume.is_forked(at),
         })
     });
-    forked.map_or(Birth::Empty, Birth::Fork)
+    forked.map_or(SegmentInit::Empty, SegmentInit::Fork)
 }
 
 /// Removes the segments of a volume that has no record, once a quorum read confirms that.
@@ -234,7 +234,7 @@ async fn forget_when_gone(host: &AuroraHost, volume: &VolumeId) -> Result<(), Ca
 ///
 /// A writer gets the layout only if the catalog, read after the layout, still has its epoch. New segments have not fenced any epoch
 /// yet, so a replaced writer could write there.
-fn tell_mounts(host: &AuroraHost, layout: &Layout) -> Result<(), CatalogError> {
+fn send_layout(host: &AuroraHost, layout: &Layout) -> Result<(), CatalogError> {
     let mounts = host.mounts().clone();
     let clusters = host.base.catalog.view().table::<Cluster>()?;
     let cluster = clusters.indexed(&layout.volume.0).next();
@@ -248,10 +248,12 @@ fn tell_mounts(host: &AuroraHost, layout: &Layout) -> Result<(), CatalogError> {
             let state = mount.state.borrow();
             state.mounted.is_some() && (mount.at.is_none() || state.volume.is_some())
         };
-        if is_mounted && mount.told.lock().expect("no holder panics").as_ref() != Some(layout) {
+        if is_mounted
+            && mount.sent_layout.lock().expect("no holder panics").as_ref() != Some(layout)
+        {
             let order = MountOrder::Layout(layout.clone());
             if mount.orders.try_send(order).is_ok() {
-                *mount.told.lock().expect("no holder panics") = Some(layout.clone());
+                *mount.sent_layout.lock().expect("no holder panics") = Some(layout.clone());
             }
         }
     }

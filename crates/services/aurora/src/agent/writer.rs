@@ -148,7 +148,7 @@ impl Member {
         }
         let (lag_ms, trouble) = following.map_or((None, None), |f| (f.lag_ms, f.trouble));
         let detail = self.storage_trouble().or(trouble);
-        self.tell(AuroraMemberReport {
+        self.send_report(AuroraMemberReport {
             engine: AuroraEngineState::Writing,
             epoch: assignment.epoch(),
             gave_up: false,
@@ -191,9 +191,9 @@ impl Member {
         let message = format!(
             "Readers restart, because {UNREPEATABLE}. Replica clusters may have other values in that column: create them again"
         );
-        let told = Some((message.as_str(), EventCategory::Notification));
+        let event = Some((message.as_str(), EventCategory::Notification));
         assignment
-            .change_and_tell(&self.host, told, |cluster, at| {
+            .change_with_event(&self.host, event, |cluster, at| {
                 let mut record = cluster.clone();
                 record.unrepeatable_at = Some(at.now);
                 Some(record)
@@ -210,9 +210,9 @@ impl Member {
         let Some((taken, runs)) = taken.and_then(|t| Some((t, t.correction(recorded)?))) else {
             return Ok(false);
         };
-        let (message, category) = taken.told("Database cluster");
+        let (message, category) = taken.event("Database cluster");
         assignment
-            .change_and_tell(&self.host, Some((&message, category)), |cluster, at| {
+            .change_with_event(&self.host, Some((&message, category)), |cluster, at| {
                 records::version_taken(cluster, at, recorded, runs)
             })
             .await?;
@@ -256,7 +256,7 @@ impl Member {
         server: &Server,
     ) -> Result<Progress, StepError> {
         let digest = assignment.parameters()?.digest;
-        let members = assignment.members_told();
+        let members = assignment.reported_members();
         let engine = self.engine.as_ref();
         let is_given = engine.is_some_and(|e| e.digest == digest && e.members == members);
         if !is_given {
@@ -282,11 +282,11 @@ impl Member {
         let news = applied
             .news(before)
             .map(|news| format!("DB instance {}: {news}", assignment.name()));
-        let told = news
+        let reported = news
             .as_deref()
             .map(|news| (news, EventCategory::ConfigurationChange));
         assignment
-            .change_and_tell(&self.host, told, |cluster, at| {
+            .change_with_event(&self.host, reported, |cluster, at| {
                 records::parameters_taken(cluster, at, &applied)
             })
             .await?;

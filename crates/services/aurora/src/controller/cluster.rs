@@ -66,22 +66,24 @@ pub(super) fn change(
     world: &World,
     stored: &Stored<Cluster>,
     record: &Cluster,
-    told: &[EventDraft<'_>],
+    events: &[EventDraft<'_>],
     what: &str,
 ) -> Plan {
     Plan {
-        txn: tell(world, &stored.id, records::change(stored, record), told),
+        txn: add_event(world, &stored.id, records::change(stored, record), events),
         what: format!("cluster {}: {what}", stored.id),
     }
 }
 
 /// Adds events to a transaction. `cluster` is the identifier that the events use.
-pub(super) fn tell(world: &World, cluster: &str, txn: Txn, told: &[EventDraft<'_>]) -> Txn {
-    told.iter().fold(txn, |txn, told| {
+pub(super) fn add_event(world: &World, cluster: &str, txn: Txn, events: &[EventDraft<'_>]) -> Txn {
+    events.iter().fold(txn, |txn, events| {
         let owner = &world.config.owner;
-        let (id, event) = match told.member {
-            Some(member) => instance_event(world.now, owner, member, told.message, told.category),
-            None => cluster_event(world.now, owner, cluster, told.message, told.category),
+        let (id, event) = match events.member {
+            Some(member) => {
+                instance_event(world.now, owner, member, events.message, events.category)
+            }
+            None => cluster_event(world.now, owner, cluster, events.message, events.category),
         };
         txn.put(&id, &event)
     })
@@ -91,9 +93,9 @@ pub(super) fn tell(world: &World, cluster: &str, txn: Txn, told: &[EventDraft<'_
 /// are not in the catalog.
 fn plan_removal(world: &World, stored: &Stored<Cluster>) -> Plan {
     let txn = records::removal(stored).discard::<Volume>(&stored.record.resource_id);
-    let told = EventDraft::cluster("DB cluster deleted", EventCategory::Deletion);
+    let event = EventDraft::cluster("DB cluster deleted", EventCategory::Deletion);
     Plan {
-        txn: tell(world, &stored.id, txn, &[told]),
+        txn: add_event(world, &stored.id, txn, &[event]),
         what: format!("cluster {}: removed", stored.id),
     }
 }

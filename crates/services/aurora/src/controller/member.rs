@@ -8,7 +8,7 @@ use quorate_rds::decide::placement::{NodeFacts, decide_placement};
 use quorate_rds::model::{Desired, EventCategory, MemberState};
 
 use crate::controller::World;
-use crate::controller::cluster::{EventDraft, change, tell};
+use crate::controller::cluster::{EventDraft, add_event, change};
 
 /// Removes members on unresponsive nodes from the endpoints. Their agents report `Running` again when they are back.
 pub(super) fn plan_silence(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
@@ -54,13 +54,13 @@ pub(super) fn plan_departure(world: &World, stored: &Stored<Cluster>) -> Option<
         record.epoch = cluster.epoch.next();
     }
     let txn = records::change(stored, &record).discard::<MemberName>(id);
-    let told = [EventDraft::member(
+    let events = [EventDraft::member(
         id,
         "DB instance deleted",
         EventCategory::Deletion,
     )];
     Some(Plan {
-        txn: tell(world, &stored.id, txn, &told),
+        txn: add_event(world, &stored.id, txn, &events),
         what: format!("cluster {}: {id} is gone", stored.id),
     })
 }

@@ -79,8 +79,8 @@ fn take_minor_version(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
             member.status = Status::Upgrading;
         }
     }
-    let told = [EventDraft::cluster(&message, EventCategory::Maintenance)];
-    Some(change(world, stored, &record, &told, &message))
+    let events = [EventDraft::cluster(&message, EventCategory::Maintenance)];
+    Some(change(world, stored, &record, &events, &message))
 }
 
 fn take_port(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
@@ -103,8 +103,8 @@ fn take_port(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let Some(txn) = world.ports.claim(plan.txn, at, &endpoint) else {
         // Another endpoint has taken this address since the request.
         let message = format!("The DB cluster keeps its port: {} is in use", at.port);
-        let told = [EventDraft::cluster(&message, EventCategory::Notification)];
-        return Some(change(world, stored, &kept, &told, "the port is in use"));
+        let events = [EventDraft::cluster(&message, EventCategory::Notification)];
+        return Some(change(world, stored, &kept, &events, "the port is in use"));
     };
     plan.txn = others.into_iter().try_fold(txn, claim)?;
     Some(plan)
@@ -142,11 +142,11 @@ fn take_member_changes(world: &World, stored: &Stored<Cluster>) -> Option<Plan> 
     changed.order = Some(MemberOrder::Reboot);
     changed.status = Status::Modifying;
     let message = "Applying modification to the DB instance";
-    let told = [EventDraft::member(
+    let events = [EventDraft::member(
         id,
         message,
         EventCategory::ConfigurationChange,
     )];
     let what = format!("{id}: modification accepted");
-    Some(change(world, stored, &record, &told, &what))
+    Some(change(world, stored, &record, &events, &what))
 }

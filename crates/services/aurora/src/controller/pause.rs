@@ -63,7 +63,7 @@ pub(super) fn plan_pauses(world: &World, stored: &Stored<Cluster>) -> Option<Pla
     let resumed = record.members.iter().filter(|(name, member)| {
         cluster.members[*name].pause.is_some() && member.pause.is_none() && record.runs(member)
     });
-    let told = Vec::from_iter(resumed.map(|(name, _)| {
+    let events = Vec::from_iter(resumed.map(|(name, _)| {
         EventDraft::member(
             name,
             "Successfully resumed the DB instance.",
@@ -80,7 +80,7 @@ pub(super) fn plan_pauses(world: &World, stored: &Stored<Cluster>) -> Option<Pla
         world,
         stored,
         &record,
-        &told,
+        &events,
         &format!("pauses: {pauses:?}"),
     ))
 }

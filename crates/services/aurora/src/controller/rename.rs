@@ -7,7 +7,7 @@ use quorate_rds::clusters::records;
 use quorate_rds::model::{EventCategory, Instance, Status};
 
 use crate::controller::World;
-use crate::controller::cluster::{EventDraft, change, tell};
+use crate::controller::cluster::{EventDraft, add_event, change};
 
 pub(super) fn rename_cluster(world: &World, stored: &Stored<Cluster>, new_id: &str) -> Plan {
     let mut record = stored.record.clone();
@@ -18,14 +18,14 @@ pub(super) fn rename_cluster(world: &World, stored: &Stored<Cluster>, new_id: &s
     }
     if world.clusters.iter().any(|cluster| cluster.id == new_id) {
         let message = format!("The DB cluster keeps its name: {new_id} is in use");
-        let told = [EventDraft::cluster(&message, EventCategory::Notification)];
-        return change(world, stored, &record, &told, "not renamed");
+        let events = [EventDraft::cluster(&message, EventCategory::Notification)];
+        return change(world, stored, &record, &events, "not renamed");
     }
     let message = format!("Renamed DB cluster from {} to {new_id}", stored.id);
-    let told = [EventDraft::cluster(&message, EventCategory::Notification)];
+    let events = [EventDraft::cluster(&message, EventCategory::Notification)];
     let txn = records::renaming(stored, new_id, &record);
     Plan {
-        txn: tell(world, new_id, txn, &told),
+        txn: add_event(world, new_id, txn, &events),
         what: format!("cluster {}: renamed to {new_id}", stored.id),
     }
 }
@@ -46,19 +46,19 @@ pub(super) fn rename_member(
     }
     if world.is_instance_id_taken(new_id) {
         let message = format!("The DB instance keeps its name: {new_id} is in use");
-        let told = [EventDraft::member(
+        let events = [EventDraft::member(
             id,
             &message,
             EventCategory::Notification,
         )];
-        return change(world, stored, &record, &told, "not renamed");
+        return change(world, stored, &record, &events, "not renamed");
     }
     record.rename_member(id, new_id);
     let name = MemberName {
         cluster: record.resource_id.clone(),
     };
     let message = format!("Renamed instance from {id} to {new_id}");
-    let told = [EventDraft::member(
+    let events = [EventDraft::member(
         new_id,
         &message,
         EventCategory::Notification,
@@ -68,7 +68,7 @@ pub(super) fn rename_member(
         .insert(new_id, &name)
         .require_absent::<Instance>(new_id);
     Plan {
-        txn: tell(world, &stored.id, txn, &told),
+        txn: add_event(world, &stored.id, txn, &events),
         what: format!("cluster {}: {id} renamed to {new_id}", stored.id),
     }
 }

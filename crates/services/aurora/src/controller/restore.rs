@@ -57,8 +57,8 @@ pub(super) fn plan_restore(world: &World, stored: &Stored<Cluster>) -> Option<Pl
             record.status = ClusterStatus::IncompatibleRestore;
             record.status_detail = Some(why.clone());
             let message = format!("The DB cluster could not be restored: {why}");
-            let told = [EventDraft::cluster(&message, EventCategory::Failure)];
-            Some(change(world, stored, &record, &told, &message))
+            let events = [EventDraft::cluster(&message, EventCategory::Failure)];
+            Some(change(world, stored, &record, &events, &message))
         }
         TransferDecision::Begin { node, number } => {
             let what = format!("cluster {}: restore, attempt {number} on {node}", stored.id);

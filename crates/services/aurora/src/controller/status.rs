@@ -28,8 +28,14 @@ fn plan_failover_end(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
         "Completed failover to DB instance: {}",
         cluster.writer.as_deref().unwrap_or_default()
     );
-    let told = [EventDraft::cluster(&message, EventCategory::Failover)];
-    Some(change(world, stored, &record, &told, "failover completed"))
+    let events = [EventDraft::cluster(&message, EventCategory::Failover)];
+    Some(change(
+        world,
+        stored,
+        &record,
+        &events,
+        "failover completed",
+    ))
 }
 
 fn plan_next_status(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
@@ -47,13 +53,13 @@ fn plan_next_status(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
         record.serving = None;
         record.failover = None;
     }
-    let told: Vec<EventDraft<'_>> = next
+    let event: Vec<EventDraft<'_>> = next
         .message
         .iter()
         .map(|message| EventDraft::cluster(message, next.category))
         .collect();
     let what = format!("status {}", next.to);
-    Some(change(world, stored, &record, &told, &what))
+    Some(change(world, stored, &record, &event, &what))
 }
 
 /// Whether the cluster's volume can be opened for writing: enough of its segments are on nodes that have reported in.
@@ -94,18 +100,20 @@ pub(super) fn plan_storage_detail(world: &World, stored: &Stored<Cluster>) -> Op
         .writer_member()
         .and_then(|member| world.member_report(member.node.as_ref()?, &member.resource_id));
     let of_storage = |detail: &String| detail.starts_with(STORAGE_DETAIL);
-    let told = report.and_then(|report| report.detail).filter(of_storage);
+    let reported = report.and_then(|report| report.detail).filter(of_storage);
     let seen = cluster.unwritable.map(few_segments);
     let is_seen = seen.is_some();
-    let told = seen.or(told);
+    let reported = seen.or(reported);
     let present = cluster.status_detail.as_ref();
-    if !(is_seen || present.is_none_or(of_storage)) || present == told.as_ref() {
+    if !(is_seen || present.is_none_or(of_storage)) || present == reported.as_ref() {
         return None;
     }
-    let what = told.clone().unwrap_or_else(|| "storage is back".to_owned());
+    let what = reported
+        .clone()
+        .unwrap_or_else(|| "storage is back".to_owned());
     let mut record = cluster.clone();
     let failover = cluster.failover.as_ref();
-    record.status_detail = told.or(failover.map(|failover| failover.reason.clone()));
+    record.status_detail = reported.or(failover.map(|failover| failover.reason.clone()));
     Some(change(world, stored, &record, &[], &what))
 }
 
@@ -121,11 +129,11 @@ pub(super) fn plan_member_status(world: &World, stored: &Stored<Cluster>) -> Opt
     if next.to == Status::Available && cluster.detail_of(id).is_some() {
         record.status_detail = None;
     }
-    let told: Vec<EventDraft<'_>> = next
+    let event: Vec<EventDraft<'_>> = next
         .message
         .iter()
         .map(|message| EventDraft::member(id, message, next.category))
         .collect();
     let what = format!("{id} {}", next.to);
-    Some(change(world, stored, &record, &told, &what))
+    Some(change(world, stored, &record, &event, &what))
 }

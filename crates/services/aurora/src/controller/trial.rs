@@ -5,7 +5,7 @@ use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterStatus, Cluste
 
 use crate::controller::World;
 use crate::controller::backup::{bases, is_wanted};
-use crate::controller::cluster::{EventDraft, tell};
+use crate::controller::cluster::{EventDraft, add_event};
 use crate::controller::snapshot::readers_of;
 use crate::decide::transfer::{ReadingWay, decide_reading};
 use crate::decide::trial::{TrialDecision, TrialFacts, TrialOutcome, apply_outcome, decide_trial};
@@ -42,8 +42,8 @@ pub(super) fn plan_trial(
             let trial = backup.record.trials.running.as_ref()?;
             let outcome = TrialOutcome::Abandoned(why);
             let end = apply_outcome(&backup.record, trial, &outcome, world.now)?;
-            let told = EventDraft::cluster(&end.message, end.category);
-            txn = tell(world, &stored.id, txn, &[told]);
+            let event = EventDraft::cluster(&end.message, end.category);
+            txn = add_event(world, &stored.id, txn, &[event]);
             (end.backup, end.message)
         }
         TrialDecision::Begin { node, base } => {

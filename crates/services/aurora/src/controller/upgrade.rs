@@ -49,8 +49,8 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Pl
                 "The DB cluster is not upgraded to version {}: the snapshot before the upgrade could not be taken",
                 upgrade.major.to
             );
-            let told = [EventDraft::cluster(&message, EventCategory::Failure)];
-            Some(change(world, stored, &record, &told, "not upgraded"))
+            let events = [EventDraft::cluster(&message, EventCategory::Failure)];
+            Some(change(world, stored, &record, &events, "not upgraded"))
         }
     }
 }

@@ -11,7 +11,7 @@ use quorate_volume::FORMAT_2;
 use quorate_volume::protocol::{EVEN_GROUPS, GroupIndex, MembershipEpoch, VolumeEpoch};
 
 use crate::controller::World;
-use crate::controller::cluster::{EventDraft, tell};
+use crate::controller::cluster::{EventDraft, add_event};
 use crate::decide::repair::{RepairDecision, RepairFacts, apply_repair, decide_repair};
 use crate::decide::segments::{SegmentNode, decide_group};
 
@@ -45,12 +45,12 @@ pub(super) fn plan_creation(world: &World, stored: &Stored<Cluster>) -> Option<P
         notice.as_deref(),
         world.without_aurora_tables(&cluster.settings.engine_version),
     ];
-    let told = notices.into_iter().flatten();
-    let told: Vec<EventDraft<'_>> = told
+    let reported = notices.into_iter().flatten();
+    let reported: Vec<EventDraft<'_>> = reported
         .map(|notice| EventDraft::cluster(notice, EventCategory::Notification))
         .collect();
     Some(Plan {
-        txn: tell(world, &stored.id, txn, &told),
+        txn: add_event(world, &stored.id, txn, &reported),
         what: format!("cluster {}: volume placed", stored.id),
     })
 }
@@ -108,7 +108,7 @@ fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
             let mut plan = change(
                 stored,
                 &record,
-                &format!("group {index}: {}", told(&decision)),
+                &format!("group {index}: {}", describe(&decision)),
             );
             // Emit one event for all protection groups that are repaired together.
             if let RepairDecision::Replace { away, by } = &decision
@@ -119,7 +119,7 @@ fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
                     "A copy is rebuilt: the volume's segments on {} are replaced on {}",
                     away.node, by.node
                 );
-                plan.txn = tell(
+                plan.txn = add_event(
                     world,
                     &cluster.id,
                     plan.txn,
@@ -148,7 +148,7 @@ fn filled(
         .collect()
 }
 
-fn told(decision: &RepairDecision) -> String {
+fn describe(decision: &RepairDecision) -> String {
     match decision {
         RepairDecision::Leave => String::from("left as it is"),
         RepairDecision::Replace { away, by } => format!(

@@ -49,7 +49,9 @@ pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Pla
             let target = cluster.members.get(&to)?.node.as_ref()?;
             let message = format!("{} failover to DB instance: {to}", started(from, target));
             let record = next_epoch(world, cluster, &to, reason);
-            Some(told(world, stored, &record, &message, &to, reason))
+            Some(plan_with_event(
+                world, stored, &record, &message, &to, reason,
+            ))
         }
         // Back off: the previous attempt may have failed the same way.
         WriterDecision::Remount { .. } if is_under_way(world, cluster) => None,
@@ -57,7 +59,9 @@ pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Pla
             let (id, _) = writer(cluster)?;
             let record = next_epoch(world, cluster, id, reason);
             let message = format!("Promoting previous primary again: {id}");
-            Some(told(world, stored, &record, &message, id, reason))
+            Some(plan_with_event(
+                world, stored, &record, &message, id, reason,
+            ))
         }
         WriterDecision::PlaceAnew { reason } => {
             let (id, from) = writer(cluster)?;
@@ -65,14 +69,16 @@ pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Pla
             let message = format!("{} failover to DB instance: {id}", started(from, &node));
             let mut record = next_epoch(world, cluster, id, reason);
             place(record.members.get_mut(id)?, node, world.now);
-            Some(told(world, stored, &record, &message, id, reason))
+            Some(plan_with_event(
+                world, stored, &record, &message, id, reason,
+            ))
         }
         WriterDecision::DropOrder => {
             let mut record = cluster.clone();
             record.order = None;
             let message = "Cluster failover failed. Check the health of your cluster instances and try again.";
-            let told = [EventDraft::cluster(message, EventCategory::Failover)];
-            Some(change(world, stored, &record, &told, "no failover"))
+            let events = [EventDraft::cluster(message, EventCategory::Failover)];
+            Some(change(world, stored, &record, &events, "no failover"))
         }
     }
 }
@@ -153,7 +159,7 @@ fn next_epoch(world: &World, cluster: &Cluster, writer: &str, reason: &str) -> C
     record
 }
 
-fn told(
+fn plan_with_event(
     world: &World,
     stored: &Stored<Cluster>,
     record: &Cluster,
@@ -161,7 +167,7 @@ fn told(
     to: &str,
     reason: &str,
 ) -> Plan {
-    let told = [EventDraft::cluster(message, EventCategory::Failover)];
+    let events = [EventDraft::cluster(message, EventCategory::Failover)];
     let what = format!("{to} writes at epoch {}: {reason}", record.epoch);
-    change(world, stored, record, &told, &what)
+    change(world, stored, record, &events, &what)
 }

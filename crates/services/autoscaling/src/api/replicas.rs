@@ -62,10 +62,10 @@ impl WithReplicaScaling {
                 "Global table with name: '{name}' does not exist."
             )));
         }
-        let is_replica = |asked: &String| {
+        let is_replica = |requested: &String| {
             replicas
                 .iter()
-                .any(|(region, _)| region.name.as_str() == asked)
+                .any(|(region, _)| region.name.as_str() == requested)
         };
         require(
             texts(&body, "ReplicaUpdates.RegionName")
@@ -133,13 +133,13 @@ async fn update_replica(
     table: &str,
     body: &Value,
 ) -> Result<(), Refusal> {
-    let mut asked = vec![(
+    let mut requested = vec![(
         None,
         "Write",
         &body["ProvisionedWriteCapacityAutoScalingUpdate"],
     )];
     for index in at(body, "GlobalSecondaryIndexUpdates") {
-        asked.push((
+        requested.push((
             Some(text(index, "IndexName")),
             "Write",
             &index["ProvisionedWriteCapacityAutoScalingUpdate"],
@@ -149,21 +149,21 @@ async fn update_replica(
         .into_iter()
         .filter(|replica| replica["RegionName"] == region.name.as_str())
     {
-        asked.push((
+        requested.push((
             None,
             "Read",
             &replica["ReplicaProvisionedReadCapacityAutoScalingUpdate"],
         ));
         for index in at(replica, "ReplicaGlobalSecondaryIndexUpdates") {
-            asked.push((
+            requested.push((
                 Some(text(index, "IndexName")),
                 "Read",
                 &index["ProvisionedReadCapacityAutoScalingUpdate"],
             ));
         }
     }
-    asked.retain(|(.., wanted)| !wanted.is_null());
-    for (index, side, wanted) in asked {
+    requested.retain(|(.., wanted)| !wanted.is_null());
+    for (index, side, wanted) in requested {
         update(
             call,
             region,

@@ -9,7 +9,7 @@ use quorate_wire::error::FrontDoorError;
 use quorate_wire::frame::{Refusal, Reply, require};
 use serde_json::{Value, json};
 
-use super::describe::shown_definition;
+use super::describe::definition_view;
 use super::request::Request;
 use super::stacks::require_updatable;
 use crate::model::{ChangeSet, Definition, Resource, Stack, Status};
@@ -173,16 +173,16 @@ impl Request<'_> {
     pub(super) fn describe_change_set(&self) -> Reply {
         let (stack, set) = self.change_set()?;
         let resources = self.region.resources(&stack.record)?;
-        let mut shown = shown_definition(&self.region.definition(&set.id)?.record);
-        merge(&mut shown, &summary(&stack.record, &set.record));
-        shown["Changes"] = set
+        let mut view = definition_view(&self.region.definition(&set.id)?.record);
+        merge(&mut view, &summary(&stack.record, &set.record));
+        view["Changes"] = set
             .record
             .changes
             .iter()
             .flatten()
-            .map(|change| shown_change(change, resources.get(&change.id)))
+            .map(|change| change_view(change, resources.get(&change.id)))
             .collect();
-        Ok(shown)
+        Ok(view)
     }
 
     pub(super) fn list_change_sets(&self) -> Reply {
@@ -235,7 +235,7 @@ fn summary(stack: &Stack, set: &ChangeSet) -> Value {
     })
 }
 
-fn shown_change(change: &Change, resource: Option<&Resource>) -> Value {
+fn change_view(change: &Change, resource: Option<&Resource>) -> Value {
     let fate = match change.policy {
         RemovalPolicy::Delete => "Delete",
         RemovalPolicy::Snapshot => "Snapshot",

@@ -15,7 +15,7 @@ use crate::model::{Definition, Event, OnFailure, Stack};
 
 const PAGE: u64 = 100;
 
-pub(super) fn shown_definition(definition: &Definition) -> Value {
+pub(super) fn definition_view(definition: &Definition) -> Value {
     let parameters = definition.parameters.iter().map(|(name, value)| {
   if is_hidden(&definition.document, name) { json!({ "ParameterKey": name, "ParameterValue": "****" }) } else { json!({ "ParameterKey": name, "ParameterValue": value, "ResolvedValue": definition.resolved.get(name) }) }
  });
@@ -44,7 +44,7 @@ fn summary(stack: &Stack) -> Value {
 }
 
 /// Renders a stack event. `time` names the response field for its timestamp.
-fn shown_event(stack: &Stack, event: &Event, time: &str) -> Value {
+fn event_view(stack: &Stack, event: &Event, time: &str) -> Value {
     json!({
         "StackId": stack.arn,
         "StackName": stack.name,
@@ -64,7 +64,7 @@ impl Request<'_> {
         Ok(json!({ name: items, "NextToken": token }))
     }
 
-    fn shown_stack(&self, stack: &Stack) -> Reply {
+    fn stack_view(&self, stack: &Stack) -> Reply {
         let outputs = stack.outputs.iter().map(|it| {
             json!({
                 "OutputKey": it.key,
@@ -73,19 +73,19 @@ impl Request<'_> {
                 "ExportName": it.export,
             })
         });
-        let mut shown = json!({
+        let mut view = json!({
             "Outputs": (!stack.outputs.is_empty()).then(|| Vec::from_iter(outputs)),
             "ChangeSetId": stack.operation.change_set,
             "RoleARN": stack.operation.actor.role,
             "DisableRollback": stack.operation.on_failure == OnFailure::DoNothing,
             "EnableTerminationProtection": stack.is_protected,
         });
-        merge(&mut shown, &summary(stack));
+        merge(&mut view, &summary(stack));
         merge(
-            &mut shown,
-            &shown_definition(&self.region.definition(&stack.definition)?.record),
+            &mut view,
+            &definition_view(&self.region.definition(&stack.definition)?.record),
         );
-        Ok(shown)
+        Ok(view)
     }
 
     pub(super) fn describe_stacks(&self) -> Reply {
@@ -96,10 +96,10 @@ impl Request<'_> {
                 .view()
                 .select(|stack: &Stack| stack.deleted_at.is_none())?,
         };
-        let shown = stacks
+        let view = stacks
             .iter()
-            .map(|stack| Ok((stack.record.arn.clone(), self.shown_stack(&stack.record)?)));
-        self.page("Stacks", shown.collect::<Result<Vec<_>, Refusal>>()?)
+            .map(|stack| Ok((stack.record.arn.clone(), self.stack_view(&stack.record)?)));
+        self.page("Stacks", view.collect::<Result<Vec<_>, Refusal>>()?)
     }
 
     pub(super) fn list_stacks(&self) -> Reply {
@@ -121,16 +121,16 @@ impl Request<'_> {
             .records::<Event>(self.region.view())?
             .into_iter()
             .map(|event| {
-                let mut shown = shown_event(&stack, &event.record, "Timestamp");
-                shown["EventId"] = json!(event.id);
-                ((u64::MAX - event.revision.0).to_string(), shown)
+                let mut view = event_view(&stack, &event.record, "Timestamp");
+                view["EventId"] = json!(event.id);
+                ((u64::MAX - event.revision.0).to_string(), view)
             });
         self.page("StackEvents", newest_first)
     }
 
     pub(super) fn describe_resources(&self, operation: Op) -> Reply {
         let stack = self.stack()?.record;
-        let asked = &self.input.logical_resource_id;
+        let requested = &self.input.logical_resource_id;
         let time = if operation == Op::DescribeStackResources {
             "Timestamp"
         } else {
@@ -140,17 +140,17 @@ impl Request<'_> {
             .region
             .resources(&stack)?
             .into_iter()
-            .filter(|(id, _)| asked.admits(id))
-            .map(|(id, resource)| (id, shown_event(&stack, &resource.event(), time)));
+            .filter(|(id, _)| requested.admits(id))
+            .map(|(id, resource)| (id, event_view(&stack, &resource.event(), time)));
         match operation {
             Op::ListStackResources => self.page("StackResourceSummaries", all),
             Op::DescribeStackResources => {
-                Ok(json!({ "StackResources": Vec::from_iter(all.map(|(_, shown)| shown)) }))
+                Ok(json!({ "StackResources": Vec::from_iter(all.map(|(_, view)| view)) }))
             }
             _ => {
                 let missing = format!(
                     "Resource {:.255} does not exist for stack {}",
-                    asked.required_text()?,
+                    requested.required_text()?,
                     stack.name
                 );
                 Ok(

@@ -108,7 +108,7 @@ impl Request<'_> {
                 .input
                 .rollback_configuration
                 .get()
-                .is_some_and(|asked| asked["RollbackTriggers"].is_array()),
+                .is_some_and(|requested| requested["RollbackTriggers"].is_array()),
             || "Quorate does not offer RollbackTriggers.".into(),
         )?;
         let body = self.body().await?.or(self

@@ -11,7 +11,7 @@ use super::model::Op;
 use super::request::Request;
 use crate::model::{ChangeSet, Definition, OnFailure, Operation, Stack, Status};
 
-fn shown(stack: &Stack) -> Reply {
+fn stack_id(stack: &Stack) -> Reply {
     Ok(json!({ "StackId": stack.arn }))
 }
 
@@ -117,7 +117,7 @@ impl Request<'_> {
             .catalog
             .commit(stack.enter(status, Some("User Initiated".into()), view, txn))
             .await?;
-        shown(&stack)
+        stack_id(&stack)
     }
 
     async fn deploy(
@@ -135,7 +135,7 @@ impl Request<'_> {
 
     pub(super) async fn create_stack(&self) -> Reply {
         match self.find_stack()? {
-            Some(stored) if self.is_repeated(&stored.record) => shown(&stored.record),
+            Some(stored) if self.is_repeated(&stored.record) => stack_id(&stored.record),
             Some(stored) => Err(Refusal::Conflict(format!(
                 "Stack [{}] already exists",
                 stored.record.name
@@ -156,7 +156,7 @@ impl Request<'_> {
         let stored = self.stack()?;
         let stack = &stored.record;
         if self.is_repeated(stack) {
-            return shown(stack);
+            return stack_id(stack);
         }
         require_updatable(stack)?;
         let definition = self.definition(stack).await?;
@@ -213,7 +213,7 @@ impl Request<'_> {
         let stack = &stored.record;
         require_root(stack)?;
         let status = match (operation, stack.status, &stack.stable_definition) {
-            _ if self.is_repeated(stack) => return shown(stack),
+            _ if self.is_repeated(stack) => return stack_id(stack),
             (Op::RollbackStack, Status::CreateFailed | Status::UpdateFailed, None) => {
                 Status::RollbackInProgress
             }
@@ -250,6 +250,6 @@ impl Request<'_> {
         )?;
         stored.record.is_protected = *self.input.enable_termination_protection.required()?;
         self.region.catalog.commit(Txn::new().hold(&stored)).await?;
-        shown(&stored.record)
+        stack_id(&stored.record)
     }
 }

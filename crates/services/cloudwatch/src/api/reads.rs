@@ -153,10 +153,10 @@ fn page(lines: Vec<(&str, Line)>, wanted: Range<usize>, is_ascending: bool) -> V
         if !is_ascending {
             points.reverse();
         }
-        let shown = (counted..)
+        let view = (counted..)
             .zip(&points)
             .filter(|(number, _)| wanted.contains(number));
-        let (times, values): (Vec<f64>, Vec<f64>) = shown.map(|(_, point)| *point).unzip();
+        let (times, values): (Vec<f64>, Vec<f64>) = view.map(|(_, point)| *point).unzip();
         counted += points.len();
         let status = if counted > wanted.end && !points.is_empty() {
             "PartialData"

@@ -26,8 +26,8 @@ impl Request<'_> {
             || format!("StartTime must be before EndTime, by at most {PERIODS_MAX} periods."),
         )?;
         input.order_by.only("Sum")?;
-        let asked = Vec::from_iter(input.metrics.items().iter().filter_map(Value::as_str));
-        require(asked.iter().all(|it| METRICS.contains(it)), || {
+        let requested = Vec::from_iter(input.metrics.items().iter().filter_map(Value::as_str));
+        require(requested.iter().all(|it| METRICS.contains(it)), || {
             format!("Of a rule's metrics, {METRICS:?} are offered.")
         })?;
         let found = match &self.region.rules {
@@ -53,13 +53,13 @@ impl Request<'_> {
         });
         let points = periods
             .iter()
-            .filter(|_| !asked.is_empty())
+            .filter(|_| !requested.is_empty())
             .map(|(at_s, values)| {
                 let mut point = Value::from_iter(
                     METRICS
                         .into_iter()
                         .zip(*values)
-                        .filter(|(name, _)| asked.contains(name)),
+                        .filter(|(name, _)| requested.contains(name)),
                 );
                 point["Timestamp"] = json!(at_s);
                 point

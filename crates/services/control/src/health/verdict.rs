@@ -30,7 +30,7 @@ pub(super) enum Fault {
 
 /// The state of a node's lease at its last health check round.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) enum Standing {
+pub(super) enum LeaseStatus {
     #[default]
     Lapsed,
     Held,
@@ -46,14 +46,14 @@ pub(super) struct PeerProbe {
     /// Whether the peer reports a fault of its own host; none if it did not answer the small echo request.
     pub(super) has_local_fault: Option<bool>,
     /// Whether the peer's latest reply, in any health check round, reported no local fault.
-    pub(super) was_sound: bool,
+    pub(super) was_healthy: bool,
     /// Whether the peer's answers took long enough for a packet to have been lost.
     pub(super) is_slow: bool,
     pub(super) large_call_passed: bool,
     /// Whether the peer reported that it cannot connect to this node.
     pub(super) cannot_connect: bool,
     /// The lease state that the peer reported; none without an answer.
-    pub(super) standing: Option<Standing>,
+    pub(super) standing: Option<LeaseStatus>,
 }
 
 impl PeerProbe {
@@ -69,7 +69,7 @@ pub(super) fn decide_fault(local: Option<Fault>, peers: &[PeerProbe]) -> Option<
     }
     // A host that loses packets rarely gets all replies within one health check round, so use each peer's latest reply.
     if local == Some(Fault::LosesPackets) {
-        return local.filter(|_| all(|peer| peer.was_sound));
+        return local.filter(|_| all(|peer| peer.was_healthy));
     }
     if all(|peer| peer.cannot_connect) {
         return Some(Fault::RefusesConnections);
@@ -80,18 +80,18 @@ pub(super) fn decide_fault(local: Option<Fault>, peers: &[PeerProbe]) -> Option<
 
 /// Whether this node has lost its link to a peer and its lease, while the other voters keep theirs. Its engines would not fail over
 /// by themselves, as some of their peers still hear them.
-pub(super) fn is_cut_off(own: Standing, peers: &[PeerProbe]) -> bool {
-    own == Standing::Lapsed
+pub(super) fn is_cut_off(own: LeaseStatus, peers: &[PeerProbe]) -> bool {
+    own == LeaseStatus::Lapsed
         && peers.iter().any(|peer| peer.has_local_fault.is_none())
         && peers
             .iter()
-            .any(|peer| peer.standing >= Some(Standing::HeldWithPeer))
+            .any(|peer| peer.standing >= Some(LeaseStatus::HeldWithPeer))
 }
 
 pub(super) fn link_fault(flaps: &mut FlapWatch, peers: &[PeerProbe]) -> Option<Fault> {
     let peers = match peers.iter().filter_map(|peer| peer.standing).max() {
         None => Peers::Silent,
-        Some(Standing::Steady) => Peers::Steady,
+        Some(LeaseStatus::Steady) => Peers::Steady,
         Some(_) => Peers::Unsteady,
     };
     match flaps.note(peers) {
@@ -101,15 +101,15 @@ pub(super) fn link_fault(flaps: &mut FlapWatch, peers: &[PeerProbe]) -> Option<F
     }
 }
 
-pub(super) fn standing_of(is_held: bool, flaps: &FlapWatch, peers: &[PeerProbe]) -> Standing {
+pub(super) fn standing_of(is_held: bool, flaps: &FlapWatch, peers: &[PeerProbe]) -> LeaseStatus {
     let has_peer = peers
         .iter()
-        .any(|peer| peer.standing >= Some(Standing::Held));
+        .any(|peer| peer.standing >= Some(LeaseStatus::Held));
     match (is_held, has_peer) {
-        (false, _) => Standing::Lapsed,
-        (true, false) => Standing::Held,
-        (true, true) if flaps.had_outage() => Standing::HeldWithPeer,
-        (true, true) => Standing::Steady,
+        (false, _) => LeaseStatus::Lapsed,
+        (true, false) => LeaseStatus::Held,
+        (true, true) if flaps.had_outage() => LeaseStatus::HeldWithPeer,
+        (true, true) => LeaseStatus::Steady,
     }
 }
 
@@ -144,15 +144,15 @@ mod tests {
 
     const WELL: PeerProbe = PeerProbe {
         has_local_fault: Some(false),
-        was_sound: true,
+        was_healthy: true,
         is_slow: false,
         large_call_passed: true,
         cannot_connect: false,
-        standing: Some(Standing::Lapsed),
+        standing: Some(LeaseStatus::Lapsed),
     };
     const STALLED: PeerProbe = PeerProbe {
         has_local_fault: Some(true),
-        was_sound: false,
+        was_healthy: false,
         ..WELL
     };
     const SMALL_ONLY: PeerProbe = PeerProbe {
@@ -208,7 +208,7 @@ mod tests {
                 lossy,
                 &[
                     PeerProbe {
-                        was_sound: false,
+                        was_healthy: false,
                         ..LOCKED_OUT
                     },
                     PeerProbe {
@@ -235,15 +235,15 @@ mod tests {
             standing: Some(standing),
             ..WELL
         };
-        let with_peer = peer(Standing::HeldWithPeer);
-        assert!(is_cut_off(Standing::Lapsed, &[SILENT, with_peer]));
-        assert!(!is_cut_off(Standing::Held, &[SILENT, with_peer]));
+        let with_peer = peer(LeaseStatus::HeldWithPeer);
+        assert!(is_cut_off(LeaseStatus::Lapsed, &[SILENT, with_peer]));
+        assert!(!is_cut_off(LeaseStatus::Held, &[SILENT, with_peer]));
         // The silent peer is dead, so this node is not the one that is cut off.
         assert!(!is_cut_off(
-            Standing::Lapsed,
-            &[SILENT, peer(Standing::Held)]
+            LeaseStatus::Lapsed,
+            &[SILENT, peer(LeaseStatus::Held)]
         ));
         // The link is back, and the node has no lease because it has withdrawn.
-        assert!(!is_cut_off(Standing::Lapsed, &[with_peer, with_peer]));
+        assert!(!is_cut_off(LeaseStatus::Lapsed, &[with_peer, with_peer]));
     }
 }

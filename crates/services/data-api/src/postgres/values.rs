@@ -174,7 +174,7 @@ fn range(of: &Type, raw: &[u8]) -> Coded<String> {
     let Range::Nonempty(lower, upper) = range_from_sql(raw)? else {
         return Ok(String::from("empty"));
     };
-    let shown = |bound: &RangeBound<Option<&[u8]>>| -> Coded<String> {
+    let describe = |bound: &RangeBound<Option<&[u8]>>| -> Coded<String> {
         let (RangeBound::Inclusive(Some(raw)) | RangeBound::Exclusive(Some(raw))) = bound else {
             return Ok(String::new());
         };
@@ -202,8 +202,8 @@ fn range(of: &Type, raw: &[u8]) -> Coded<String> {
     };
     Ok(format!(
         "{open}{},{}{close}",
-        shown(&lower)?,
-        shown(&upper)?
+        describe(&lower)?,
+        describe(&upper)?
     ))
 }
 

@@ -95,7 +95,7 @@ fn a_transaction_serves_only_its_cluster_and_secret_and_one_call_at_a_time() {
 
 #[test]
 fn a_transaction_ends_after_three_idle_minutes_or_one_day() {
-    for (idle_s, open_s, lives) in [(160, 86_000, true), (180, 180, false), (0, 86_400, false)] {
+    for (idle_s, open_s, is_alive) in [(160, 86_000, true), (180, 180, false), (0, 86_400, false)] {
         let (sessions, mut held, _) = scripted();
         held.used -= Duration::from_secs(idle_s);
         held.opened -= Duration::from_secs(open_s);
@@ -109,7 +109,7 @@ fn a_transaction_ends_after_three_idle_minutes_or_one_day() {
             .transactions
             .insert("t".into(), transaction);
         sessions.sweep();
-        assert_eq!(sessions.resume(&own).is_ok(), lives, "{idle_s} {open_s}");
+        assert_eq!(sessions.resume(&own).is_ok(), is_alive, "{idle_s} {open_s}");
     }
 }
 

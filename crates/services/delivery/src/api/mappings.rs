@@ -9,7 +9,7 @@ use quorate_wire::model::Operations;
 use serde_json::{Value, json};
 
 use super::model::{Input, Op};
-use super::settings::{apply, sending_action, shown};
+use super::settings::{apply, mapping_view, sending_action};
 use crate::model::{Checkpoint, Mapping};
 
 const MAPPINGS_MAX: usize = 1_000;
@@ -126,7 +126,7 @@ impl Request<'_> {
         match operation {
             Op::CreateEventSourceMapping => self.create().await,
             Op::ListEventSourceMappings => self.list(),
-            Op::GetEventSourceMapping => self.shown(self.uuid(), &stored()?.record),
+            Op::GetEventSourceMapping => self.describe(self.uuid(), &stored()?.record),
             Op::ListTags => Ok(json!({ "Tags": stored()?.record.tags })),
             Op::UpdateEventSourceMapping => {
                 let mapping = self.changed(Some(stored()?.record))?;
@@ -134,10 +134,10 @@ impl Request<'_> {
                 self.catalog
                     .commit(Txn::new().replace(&stored()?, &mapping))
                     .await?;
-                self.shown(self.uuid(), &mapping)
+                self.describe(self.uuid(), &mapping)
             }
             Op::DeleteEventSourceMapping => {
-                let mut answer = self.shown(self.uuid(), &stored()?.record)?;
+                let mut answer = self.describe(self.uuid(), &stored()?.record)?;
                 self.catalog.commit(Txn::new().remove(&stored()?)).await?;
                 answer["State"] = json!("Deleting");
                 Ok(answer)
@@ -210,7 +210,7 @@ impl Request<'_> {
         self.catalog
             .commit(Txn::new().insert(&uuid, &mapping))
             .await?;
-        self.shown(&uuid, &mapping)
+        self.describe(&uuid, &mapping)
     }
 
     fn list(&self) -> Reply {
@@ -228,15 +228,15 @@ impl Request<'_> {
         let (page, marker): (Vec<&Stored<Mapping>>, _) =
             Pager::new(size.unwrap_or(u64::MAX), &input.marker)?
                 .cut(all.iter().map(|it| (it.id.clone(), it)));
-        let shown: Result<Value, _> = page
+        let view: Result<Value, _> = page
             .iter()
-            .map(|it| self.shown(&it.id, &it.record))
+            .map(|it| self.describe(&it.id, &it.record))
             .collect();
-        Ok(json!({ "EventSourceMappings": shown?, "NextMarker": marker }))
+        Ok(json!({ "EventSourceMappings": view?, "NextMarker": marker }))
     }
 
-    fn shown(&self, uuid: &str, mapping: &Mapping) -> Reply {
-        let mut answer = shown(mapping);
+    fn describe(&self, uuid: &str, mapping: &Mapping) -> Reply {
+        let mut answer = mapping_view(mapping);
         answer["UUID"] = json!(uuid);
         answer["EventSourceMappingArn"] = json!(self.arn(uuid));
         answer["LastProcessingResult"] = match self

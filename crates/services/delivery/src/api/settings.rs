@@ -92,7 +92,7 @@ pub(super) fn apply(input: &Input, mapping: &mut Mapping) -> Result<(), Refusal>
     Ok(())
 }
 
-pub(super) fn shown(mapping: &Mapping) -> Value {
+pub(super) fn mapping_view(mapping: &Mapping) -> Value {
     let limit = |max: Option<u64>| max.map_or(-1, u64::cast_signed);
     let filters = Vec::from_iter(
         mapping

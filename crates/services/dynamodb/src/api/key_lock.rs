@@ -22,13 +22,13 @@ impl Context<'_> {
     pub(crate) fn show_key_lock(
         &self,
         table: &TableRecord,
-        shown: &mut Value,
+        view: &mut Value,
     ) -> Result<(), ApiError> {
         if let Some(lock) = Lock::of(self.catalog().view(), table.sse_key_arn.as_deref())?
             && table.status != TableStatus::Deleting
         {
-            shown["TableStatus"] = json!("INACCESSIBLE_ENCRYPTION_CREDENTIALS");
-            shown["SSEDescription"]["InaccessibleEncryptionDateTime"] = seconds(lock.since);
+            view["TableStatus"] = json!("INACCESSIBLE_ENCRYPTION_CREDENTIALS");
+            view["SSEDescription"]["InaccessibleEncryptionDateTime"] = seconds(lock.since);
         }
         Ok(())
     }

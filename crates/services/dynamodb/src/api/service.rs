@@ -157,10 +157,10 @@ fn operation(call: &Call) -> Option<&str> {
 fn respond(
     status: StatusCode,
     request_id: &str,
-    asked: &HeaderMap,
+    request: &HeaderMap,
     body: Vec<u8>,
 ) -> Response<Bytes> {
-    let packed = pack(asked, &body);
+    let packed = pack(request, &body);
     let compressed = packed.is_some();
     let body = packed.unwrap_or(body);
     let checksum = crc32fast::hash(&body);

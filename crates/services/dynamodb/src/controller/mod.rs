@@ -9,6 +9,6 @@ mod run;
 mod tables;
 
 pub use placement::{Placement, partition_count};
-pub use replacement::{NodeSeen, Nodes, Presence, decide_move};
+pub use replacement::{Liveness, NodeSeen, Nodes, decide_move};
 pub use run::{ControllerConfig, TableController};
 pub use tables::{TableChange, TableDecision, decide_table};

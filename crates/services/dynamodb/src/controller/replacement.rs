@@ -17,7 +17,7 @@ pub(crate) const MOVES_MAX: usize = 16;
 
 /// A node's liveness.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Presence {
+pub enum Liveness {
     /// The node is up: it renews its lease with the catalog's leader.
     Here,
     /// The node has stopped renewing its lease with the catalog's leader, and may come back.
@@ -30,7 +30,7 @@ pub enum Presence {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NodeSeen {
     /// The node's liveness.
-    pub presence: Presence,
+    pub presence: Liveness,
     /// The id of the node's data folder, which changes when its data is lost; none until the node has reported one.
     pub home: Option<HomeId>,
 }
@@ -72,18 +72,18 @@ struct ReplacementFacts<'a> {
 }
 
 impl ReplacementFacts<'_> {
-    fn presence(&self, node: &NodeId) -> Presence {
-        self.nodes.get(node).map_or(Presence::Gone, |n| n.presence)
+    fn presence(&self, node: &NodeId) -> Liveness {
+        self.nodes.get(node).map_or(Liveness::Gone, |n| n.presence)
     }
 
     /// The data folder id of a live node.
     fn home(&self, node: &NodeId) -> Option<HomeId> {
         let seen = self.nodes.get(node)?;
-        seen.home.filter(|_| seen.presence == Presence::Here)
+        seen.home.filter(|_| seen.presence == Liveness::Here)
     }
 
     /// Whether the replica on this node is usable: the node is up and still has its data.
-    fn is_sound(&self, node: &NodeId) -> bool {
+    fn is_healthy(&self, node: &NodeId) -> bool {
         let known = self.record.homes.get(node);
         let home = self.home(node);
         home.is_some() && known.is_none_or(|known| home == Some(*known))
@@ -91,12 +91,12 @@ impl ReplacementFacts<'_> {
 
     fn begin(&self, node: &NodeId, placement: &Placement) -> Option<Move> {
         let others = self.record.replicas.iter().filter(|other| *other != node);
-        let sound = others.filter(|other| self.is_sound(other)).count();
+        let healthy = others.filter(|other| self.is_healthy(other)).count();
         // The remaining replicas need a quorum to agree on the move.
-        if 2 * sound <= self.record.replicas.len() {
+        if 2 * healthy <= self.record.replicas.len() {
             return None;
         }
-        if self.presence(node) == Presence::Gone {
+        if self.presence(node) == Liveness::Gone {
             return self.substitute(node, None, placement);
         }
         let home = self.home(node)?;
@@ -115,8 +115,8 @@ impl ReplacementFacts<'_> {
 
     /// Amends a move whose target node is down or has lost its data.
     fn amend(&self, moving: &Move, placement: &Placement) -> Option<Option<Move>> {
-        if self.presence(&moving.joins) == Presence::Gone {
-            let returned = moving.leaves != moving.joins && self.is_sound(&moving.leaves);
+        if self.presence(&moving.joins) == Liveness::Gone {
+            let returned = moving.leaves != moving.joins && self.is_healthy(&moving.leaves);
             if returned {
                 return Some(None);
             }
@@ -168,14 +168,14 @@ impl ReplacementFacts<'_> {
 mod tests {
     use super::*;
     use crate::model::{HashRange, IndexNumber, PartitionNumber, TableNumber};
-    use Presence::{Away, Gone, Here};
+    use Liveness::{Away, Gone, Here};
 
     fn node(name: &str) -> NodeId {
         format!("us-east-1{name}").parse().unwrap()
     }
 
     /// Builds test nodes from their names, liveness and data folder ids.
-    fn nodes(seen: &[(&str, Presence, u64)]) -> Nodes {
+    fn nodes(seen: &[(&str, Liveness, u64)]) -> Nodes {
         let seen = seen.iter().map(|(name, presence, home)| {
             let presence = *presence;
             let home = Some(HomeId(*home));
@@ -215,18 +215,18 @@ mod tests {
         })
     }
 
-    fn decide(record: &PartitionRecord, seen: &[(&str, Presence, u64)]) -> Option<Option<Move>> {
+    fn decide(record: &PartitionRecord, seen: &[(&str, Liveness, u64)]) -> Option<Option<Move>> {
         decide_move(record, &nodes(seen), &mut Placement::default(), true)
     }
 
-    const THREE: [(&str, Presence, u64); 3] =
+    const THREE: [(&str, Liveness, u64); 3] =
         [("a-1", Here, 1), ("b-1", Here, 2), ("c-1", Here, 3)];
 
     /// The three default test nodes with one of them changed, plus any further nodes.
     fn with(
-        changed: (&'static str, Presence, u64),
-        more: &[(&'static str, Presence, u64)],
-    ) -> Vec<(&'static str, Presence, u64)> {
+        changed: (&'static str, Liveness, u64),
+        more: &[(&'static str, Liveness, u64)],
+    ) -> Vec<(&'static str, Liveness, u64)> {
         let same = THREE.iter().filter(|(name, ..)| *name != changed.0);
         same.chain([&changed]).chain(more).copied().collect()
     }

@@ -9,7 +9,7 @@ use quorate_control::{
 };
 
 use crate::controller::placement::Placement;
-use crate::controller::replacement::{MOVES_MAX, NodeSeen, Nodes, Presence, decide_move};
+use crate::controller::replacement::{Liveness, MOVES_MAX, NodeSeen, Nodes, decide_move};
 use crate::controller::tables::decide_table;
 use crate::model::{
     HomeId, IdCounter, NodeHome, PartitionRecord, TableRecord, TtlStatus, is_deleted,
@@ -70,10 +70,10 @@ impl TableController {
     /// still serves.
     fn nodes(&self, roster: &Roster) -> Nodes {
         let presence = |node: &NodeId, alive: bool| match alive {
-            _ if roster.leaves(node) => Presence::Gone,
-            true => Presence::Here,
-            false if roster.away(node) >= self.config.replace_after => Presence::Gone,
-            false => Presence::Away,
+            _ if roster.leaves(node) => Liveness::Gone,
+            true => Liveness::Here,
+            false if roster.away(node) >= self.config.replace_after => Liveness::Gone,
+            false => Liveness::Away,
         };
         let seen = roster.nodes().map(|(node, alive)| {
             let presence = presence(node, alive);
@@ -274,7 +274,7 @@ fn homes(nodes: &Nodes) -> BTreeMap<NodeId, HomeId> {
 /// Each node's data folder id must be known, so that the node cannot mistake a lost replica for a new one. Placement waits for a
 /// late id and skips no node, because a partition keeps its initial number of replicas.
 fn placeable(nodes: &Nodes) -> Vec<NodeId> {
-    let begins = |seen: &NodeSeen| seen.presence == Presence::Here && seen.home.is_none();
+    let begins = |seen: &NodeSeen| seen.presence == Liveness::Here && seen.home.is_none();
     let lost = nodes
         .iter()
         .filter(|(_, seen)| seen.home == Some(HomeId::LOST));
@@ -284,7 +284,7 @@ fn placeable(nodes: &Nodes) -> Vec<NodeId> {
         return Vec::new();
     }
     let known = || nodes.iter().filter(|(_, seen)| seen.home.is_some());
-    let here = known().filter(|(_, seen)| seen.presence == Presence::Here);
+    let here = known().filter(|(_, seen)| seen.presence == Liveness::Here);
     let mut placeable: Vec<NodeId> = here.map(|(node, _)| node.clone()).collect();
     let served: BTreeSet<_> = placeable.iter().map(NodeId::zone).collect();
     let others = known().filter(|(node, _)| !served.contains(&node.zone()));

@@ -228,15 +228,15 @@ impl Step<'_> {
         if !self.serves_or_place(index.number, &index.throughput) {
             return true;
         }
-        let shown = &mut self.record.global_indexes[at];
+        let view = &mut self.record.global_indexes[at];
         if !index.backfilling {
-            shown.backfilling = true;
+            view.backfilling = true;
             return false;
         }
         let mut base = of_index(self.partitions, IndexNumber::TABLE);
         if base.all(|p| p.record.backfilled.contains(&index.number)) {
-            shown.status = IndexStatus::Active;
-            shown.backfilling = false;
+            view.status = IndexStatus::Active;
+            view.backfilling = false;
         }
         false
     }

@@ -9,7 +9,9 @@ use tokio_util::task::AbortOnDropHandle;
 
 use quorate_base::Boxed;
 use quorate_control::{LinkError, Mirror, Replica, key_of, next_tick};
-use quorate_dynamo_global::{Envoy, Group, Heard, MemberState, Members, Rounds, Standing, Trouble};
+use quorate_dynamo_global::{
+    Envoy, Group, Heard, MemberState, Members, ReplicationError, ReplicationProgress, Rounds,
+};
 use quorate_dynamo_store::{MemberId, Time};
 
 use crate::global::messages::{AsJson, VISIT, Visited};
@@ -90,7 +92,7 @@ impl TableEnvoy {
         }
     }
 
-    fn known(&self) -> Result<Global, Trouble> {
+    fn known(&self) -> Result<Global, ReplicationError> {
         self.region
             .table(&self.name)?
             .route
@@ -103,7 +105,7 @@ impl TableEnvoy {
 }
 
 impl Envoy for TableEnvoy {
-    async fn merge(&self, members: &Members) -> Result<Group, Trouble> {
+    async fn merge(&self, members: &Members) -> Result<Group, ReplicationError> {
         let table = self
             .region
             .change(&self.name, self.own, |global| global.group.merge(members))
@@ -116,14 +118,14 @@ impl Envoy for TableEnvoy {
             .clone())
     }
 
-    async fn visit(&self, peer: MemberId, group: &Group) -> Result<Heard, Trouble> {
+    async fn visit(&self, peer: MemberId, group: &Group) -> Result<Heard, ReplicationError> {
         let route = self.region.table(&self.name)?.route;
         let table = &route.table.record;
         let (region, address) = table
             .global_as(self.own)
             .ok_or_else(no_member)?
             .address(peer)?;
-        let visited: Result<Visited, Trouble> = match self
+        let visited: Result<Visited, ReplicationError> = match self
             .region
             .links
             .call(region, VISIT, &(address, AsJson(table)))
@@ -134,24 +136,28 @@ impl Envoy for TableEnvoy {
                 without.advance(peer, MemberState::Gone);
                 return Ok(Heard::Present(without.members, None));
             }
-            called => called.map_err(Trouble::unavailable)?,
+            called => called.map_err(ReplicationError::unavailable)?,
         };
-        let Some((AsJson(told), standing)) = visited? else {
+        let Some((AsJson(reported), standing)) = visited? else {
             return Ok(Heard::Absent);
         };
         self.region
-            .change(&self.name, self.own, |global| global.merge(&told))
+            .change(&self.name, self.own, |global| global.merge(&reported))
             .await?;
-        Ok(Heard::Present(told.group.members, standing))
+        Ok(Heard::Present(reported.group.members, standing))
     }
 
-    async fn settle(&self, clock: Time, horizon: Time) -> Result<Standing, Trouble> {
+    async fn settle(
+        &self,
+        clock: Time,
+        horizon: Time,
+    ) -> Result<ReplicationProgress, ReplicationError> {
         self.region
             .standing(&self.name, self.own, clock, horizon)
             .await
     }
 
-    async fn depart(&self, group: &Group) -> Result<(), Trouble> {
+    async fn depart(&self, group: &Group) -> Result<(), ReplicationError> {
         let departed = self
             .region
             .catalog
@@ -165,6 +171,9 @@ impl Envoy for TableEnvoy {
                 }
                 is_same
             });
-        departed.await.map(drop).map_err(Trouble::unavailable)
+        departed
+            .await
+            .map(drop)
+            .map_err(ReplicationError::unavailable)
     }
 }

@@ -1,10 +1,10 @@
-//! RPC messages between nodes of different regions. Each reply is a `Result` with a `Trouble`.
+//! RPC messages between nodes of different regions. Each reply is a `Result` with a `ReplicationError`.
 
 use serde::de::{DeserializeOwned, Error as _};
 use serde::ser::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use quorate_dynamo_global::Standing;
+use quorate_dynamo_global::ReplicationProgress;
 use quorate_dynamo_store::MemberId;
 
 use crate::model::{Global, TableRecord};
@@ -36,7 +36,7 @@ pub(super) struct Address {
 /// A gossip request: the receiver's address, and the sender's table record.
 pub(super) type Visit = (Address, AsJson<TableRecord>);
 /// The reply to a gossip request. None if the region does not have that replica.
-pub(super) type Visited = Option<(AsJson<Global>, Option<Standing>)>;
+pub(super) type Visited = Option<(AsJson<Global>, Option<ReplicationProgress>)>;
 
 /// Sends a catalog record as JSON. Records omit empty fields, which the RPC encoding does not support.
 pub(super) struct AsJson<T>(pub(super) T);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{CatalogError, Txn, retry};
-use quorate_dynamo_global::{Ask, Reply, Trouble, deliver};
+use quorate_dynamo_global::{Ask, ReplicationError, Reply, deliver};
 use quorate_dynamo_store::Time;
 use quorate_region::transport::Router;
 
@@ -30,16 +30,19 @@ impl Region {
         });
     }
 
-    async fn inspect(self: Arc<Self>, name: String) -> Result<Polled, Trouble> {
+    async fn inspect(self: Arc<Self>, name: String) -> Result<Polled, ReplicationError> {
         let table = self
             .catalog
             .read::<TableRecord>(&name)
             .await
-            .map_err(Trouble::unavailable)?;
+            .map_err(ReplicationError::unavailable)?;
         Ok(Polled {
             has_table: table.is_some(),
             is_protected: table.is_some_and(|table| table.record.deletion_protection),
-            neighbours: self.links.regions().map_err(Trouble::unavailable)?,
+            neighbours: self
+                .links
+                .regions()
+                .map_err(ReplicationError::unavailable)?,
         })
     }
 
@@ -48,7 +51,7 @@ impl Region {
         from: RegionName,
         address: Address,
         ask: Ask,
-    ) -> Result<Reply, Trouble> {
+    ) -> Result<Reply, ReplicationError> {
         let table = self.table(&address.table)?;
         let caller = table
             .route
@@ -65,28 +68,28 @@ impl Region {
     async fn receive(
         self: Arc<Self>,
         (address, AsJson(visitor)): Visit,
-    ) -> Result<Visited, Trouble> {
-        let told = visitor.global.as_ref().ok_or_else(no_member)?;
+    ) -> Result<Visited, ReplicationError> {
+        let reported = visitor.global.as_ref().ok_or_else(no_member)?;
         if !retry(|| self.has_or_creates(&address, &visitor))
             .await
-            .map_err(Trouble::unavailable)?
+            .map_err(ReplicationError::unavailable)?
         {
             return Ok(None);
         }
         let own = self
-            .change(&address.table, address.to, |global| global.merge(told))
+            .change(&address.table, address.to, |global| global.merge(reported))
             .await?;
         let Some(global) = own.record.global_as(address.to) else {
             return Ok(None);
         };
-        let asked = async {
+        let request = async {
             self.catalog.view().reach(own.revision).await;
             self.standing(&address.table, address.to, Time::default(), Time::default())
                 .await
         };
-        let standing = tokio::time::timeout(STANDING_TIMEOUT, asked)
+        let standing = tokio::time::timeout(STANDING_TIMEOUT, request)
             .await
-            .map_err(Trouble::unavailable)
+            .map_err(ReplicationError::unavailable)
             .and_then(|standing| standing);
         let standing = standing.inspect_err(
             |error| tracing::debug!(table = own.id, %error, "the state of a global table's replica could not be fetched"),

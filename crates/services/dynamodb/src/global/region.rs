@@ -5,7 +5,9 @@ use std::sync::atomic::AtomicBool;
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Catalog, Links, Stored};
-use quorate_dynamo_global::{Ask, Reply, Standing, Table, Trouble, Word, table_standing};
+use quorate_dynamo_global::{
+    Ask, ProgressRequest, ReplicationError, ReplicationProgress, Reply, Table, table_standing,
+};
 use quorate_dynamo_store::{MemberId, PartitionId, Time};
 
 use crate::global::messages::{ASK, Address};
@@ -23,12 +25,12 @@ pub struct Region {
     pub(crate) numbers_writes: AtomicBool,
 }
 
-pub(super) fn no_member() -> Trouble {
-    Trouble::unavailable("the table is not a replica of that global table")
+pub(super) fn no_member() -> ReplicationError {
+    ReplicationError::unavailable("the table is not a replica of that global table")
 }
 
 impl Global {
-    pub(super) fn address(&self, to: MemberId) -> Result<(&RegionName, Address), Trouble> {
+    pub(super) fn address(&self, to: MemberId) -> Result<(&RegionName, Address), ReplicationError> {
         let (region, table) = self.place_of(to).ok_or_else(no_member)?;
         Ok((
             region,
@@ -42,11 +44,11 @@ impl Global {
 }
 
 impl Region {
-    pub(super) fn table(&self, name: &str) -> Result<RoutedTable<'_>, Trouble> {
+    pub(super) fn table(&self, name: &str) -> Result<RoutedTable<'_>, ReplicationError> {
         let route = self
             .calls
             .table(name)
-            .map_err(Trouble::unavailable)?
+            .map_err(ReplicationError::unavailable)?
             .ok_or_else(no_member)?;
         Ok(RoutedTable {
             calls: &self.calls,
@@ -55,7 +57,12 @@ impl Region {
     }
 
     /// Sends a request to a global table's replica in another region.
-    pub(crate) async fn ask(&self, name: &str, to: MemberId, ask: &Ask) -> Result<Reply, Trouble> {
+    pub(crate) async fn ask(
+        &self,
+        name: &str,
+        to: MemberId,
+        ask: &Ask,
+    ) -> Result<Reply, ReplicationError> {
         let route = self.table(name)?.route;
         let (region, address) = route
             .table
@@ -67,7 +74,7 @@ impl Region {
         self.links
             .call(region, ASK, &(address, ask))
             .await
-            .map_err(|error| Trouble::Unknown(error.to_string()))?
+            .map_err(|error| ReplicationError::Unknown(error.to_string()))?
     }
 
     /// Changes a table's global table state, if the table is still the replica with this member id. Returns its newest record.
@@ -76,7 +83,7 @@ impl Region {
         name: &str,
         member: MemberId,
         change: impl Fn(&mut Global),
-    ) -> Result<Stored<TableRecord>, Trouble> {
+    ) -> Result<Stored<TableRecord>, ReplicationError> {
         let changed = self.catalog.update(name, |table: &mut TableRecord| {
             let before = table.clone();
             if table.global_as(member).is_some() {
@@ -84,7 +91,7 @@ impl Region {
             }
             *table != before
         });
-        changed.await.map_err(Trouble::unavailable)
+        changed.await.map_err(ReplicationError::unavailable)
     }
 
     /// The replication progress of this region's replica of a global table, under the replication configuration that this node
@@ -95,7 +102,7 @@ impl Region {
         member: MemberId,
         clock: Time,
         horizon: Time,
-    ) -> Result<Standing, Trouble> {
+    ) -> Result<ReplicationProgress, ReplicationError> {
         let table = self.table(name)?;
         let Stored {
             revision, record, ..
@@ -103,7 +110,7 @@ impl Region {
         let plan = record.global_as(member).ok_or_else(no_member)?.group.plan();
         table_standing(
             &table,
-            &Word {
+            &ProgressRequest {
                 revision: revision.0,
                 plan,
                 clock,
@@ -120,12 +127,12 @@ pub(super) struct RoutedTable<'a> {
 }
 
 impl RoutedTable<'_> {
-    async fn call(&self, position: u64, op: Op) -> Result<Answer, Trouble> {
+    async fn call(&self, position: u64, op: Op) -> Result<Answer, ReplicationError> {
         let to = Destination::within(&self.route.table.id, &self.route.table.record, position);
         self.calls
             .repeat(&to, op)
             .await
-            .map_err(|error| Trouble::Unknown(error.to_string()))
+            .map_err(|error| ReplicationError::Unknown(error.to_string()))
     }
 }
 
@@ -136,20 +143,29 @@ impl Table for RoutedTable<'_> {
             .map(|route| PartitionId(route.number.0))
     }
 
-    async fn answer_at(&self, position: u64, from: MemberId, ask: Ask) -> Result<Reply, Trouble> {
+    async fn answer_at(
+        &self,
+        position: u64,
+        from: MemberId,
+        ask: Ask,
+    ) -> Result<Reply, ReplicationError> {
         match self.call(position, Op::Peer(from, Box::new(ask))).await? {
             Answer::Replied(reply) => Ok(*reply),
-            _ => Err(Trouble::unexpected()),
+            _ => Err(ReplicationError::unexpected()),
         }
     }
 
-    async fn standing_at(&self, position: u64, word: &Word) -> Result<(Standing, u64), Trouble> {
+    async fn standing_at(
+        &self,
+        position: u64,
+        word: &ProgressRequest,
+    ) -> Result<(ReplicationProgress, u64), ReplicationError> {
         match self
             .call(position, Op::Standing(position, word.clone()))
             .await?
         {
             Answer::Standing(standing, last) => Ok((standing, last)),
-            _ => Err(Trouble::unexpected()),
+            _ => Err(ReplicationError::unexpected()),
         }
     }
 }

@@ -34,8 +34,8 @@ impl Replica {
                     .then(|| Answer::Extent(Box::new(extent)))
                     .ok_or(Refusal::Elsewhere)
             }
-            ChangeOp::Shard(asked) => self
-                .read(Freshness::Strong, |p| read_shard(p, &asked))
+            ChangeOp::Shard(request) => self
+                .read(Freshness::Strong, |p| read_shard(p, &request))
                 .await
                 .map(Answer::Shard),
             ChangeOp::Page(range) => {
@@ -100,7 +100,7 @@ pub(super) fn upkeep(
     let now_ms = UnixMillis::now().0;
     if log.taps.revision < table.revision() {
         return Ok(Some(Effect::SetTaps {
-            taps: table.told(),
+            taps: table.for_partitions(),
             clock_ms: now_ms,
         }));
     }
@@ -124,17 +124,17 @@ pub(super) fn upkeep(
     Ok((log.has_waste() || !taps.is_empty()).then_some(Effect::Release { taps }))
 }
 
-fn read_shard(partition: &Partition, asked: &ShardRead) -> Result<ShardPage, ReadError> {
+fn read_shard(partition: &Partition, request: &ShardRead) -> Result<ShardPage, ReadError> {
     let log = partition.change_log();
     let Some(shard) = log
         .shards
         .iter()
-        .find(|shard| (shard.tap, shard.id) == (asked.tap, asked.shard))
+        .find(|shard| (shard.tap, shard.id) == (request.tap, request.shard))
     else {
         return Ok(ShardPage::Gone);
     };
     let end = shard.last.map_or(log.next, Sequence::next);
-    let from = match asked.start {
+    let from = match request.start {
         ShardStart::Oldest => shard.kept,
         ShardStart::Latest => end,
         ShardStart::Since(at) => partition.first_change_since(shard.kept..end, at.0)?,
@@ -142,7 +142,7 @@ fn read_shard(partition: &Partition, asked: &ShardRead) -> Result<ShardPage, Rea
         // A stream shard's first row only marks its start, so skipping it loses no record.
         ShardStart::At(at) => at.max(shard.first.next()),
     };
-    Ok(match partition.changes(from..end, asked.limit)? {
+    Ok(match partition.changes(from..end, request.limit)? {
         Some(page) if from >= shard.kept => ShardPage::Read {
             is_end: shard.last.is_some() && page.next == end,
             page,

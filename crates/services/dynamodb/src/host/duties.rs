@@ -19,7 +19,7 @@ use quorate_dynamo_store::{Effect, Outcome, WriteOp};
 use crate::global::Region;
 use crate::host::heat::HeatLimits;
 use crate::host::known::{Known, Scope};
-use crate::host::machine::Fate;
+use crate::host::machine::CommandOutcome;
 use crate::host::replica::{Described, Replica};
 use crate::host::replicas::Replicas;
 use crate::host::seat::Seat;
@@ -70,7 +70,7 @@ impl From<Refusal> for DutyError {
 
 /// The dependencies of a leader's background tasks, beyond its own partition.
 #[derive(Clone)]
-pub(crate) struct Reach {
+pub(crate) struct LeaderContext {
     /// This node.
     pub(crate) own: NodeId,
     pub(crate) catalog: Catalog,
@@ -89,7 +89,7 @@ pub(crate) struct Reach {
 
 /// The background tasks of a node's partition leaders.
 pub(crate) struct Duties {
-    reach: Reach,
+    reach: LeaderContext,
     /// Notified when a task finishes, to trigger the next poll.
     wakeup: Arc<Notify>,
     /// The size at which a partition is split.
@@ -101,7 +101,7 @@ pub(crate) struct Duties {
 
 impl Duties {
     pub(crate) fn new(
-        reach: Reach,
+        reach: LeaderContext,
         wakeup: Arc<Notify>,
         split_bytes: u64,
         split_heat: HeatLimits,
@@ -347,11 +347,17 @@ impl Work {
         })
     }
 
-    async fn carry_out(&self, reach: &Reach, replica: &Arc<Replica>) -> Result<(), DutyError> {
+    async fn carry_out(
+        &self,
+        reach: &LeaderContext,
+        replica: &Arc<Replica>,
+    ) -> Result<(), DutyError> {
         if self.reports {
             if self.record.index == IndexNumber::TABLE && !self.table.taps.is_unused() {
                 // Enable change capture first: a table that is created with a stream must accept no write before that.
-                replica.set_taps(self.table.taps.told(), 0).await?;
+                replica
+                    .set_taps(self.table.taps.for_partitions(), 0)
+                    .await?;
             }
             report_serving(&reach.catalog, replica).await?;
         }
@@ -384,7 +390,7 @@ impl Work {
 /// Backfills a GSI: queues all items as index updates, unless they were bulk-loaded, and records completion once the queue has
 /// drained.
 async fn backfill(
-    reach: &Reach,
+    reach: &LeaderContext,
     replica: &Arc<Replica>,
     index: IndexNumber,
     fill: IndexFill,
@@ -398,7 +404,7 @@ async fn backfill(
         };
         let term = replica.lead().await?;
         next = match replica.outcome(term, effect.encode()).await? {
-            Fate::Applied(Some(Outcome::Next(row))) => row.map(Some),
+            CommandOutcome::Applied(Some(Outcome::Next(row))) => row.map(Some),
             other => {
                 let why = format!("the backfill was answered with {other:?}");
                 return Err(Refusal::Unavailable(why).into());
@@ -443,7 +449,7 @@ async fn report_serving(catalog: &Catalog, replica: &Replica) -> Result<(), Duty
     .await
 }
 
-async fn remove_expired(reach: &Reach, replica: &Arc<Replica>) -> Result<(), DutyError> {
+async fn remove_expired(reach: &LeaderContext, replica: &Arc<Replica>) -> Result<(), DutyError> {
     let now_s = UnixMillis::now().0 / 1_000;
     replica.lead().await?;
     let record = reach

@@ -12,7 +12,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use quorate_dynamo_store::{Effect, OutboxEntry};
 
-use crate::host::duties::{DutyError, Reach};
+use crate::host::duties::{DutyError, LeaderContext};
 use crate::host::replica::Replica;
 use crate::host::settling::Settled;
 use crate::messages::{Op, Refusal};
@@ -58,7 +58,10 @@ pub(crate) fn is_due(replica: &Replica, table: &TableRecord) -> bool {
 
 /// Sends queued updates to the GSIs, until the queue is empty or the time slice is over. Sending does not wait for the trim of
 /// earlier updates to commit. False if updates remain because a GSI awaits its bulk load.
-pub(crate) async fn drain(reach: &Reach, replica: &Arc<Replica>) -> Result<bool, DutyError> {
+pub(crate) async fn drain(
+    reach: &LeaderContext,
+    replica: &Arc<Replica>,
+) -> Result<bool, DutyError> {
     replica.lead().await?;
     let began = Instant::now();
     let due = replica.partition.outbox_last();
@@ -105,7 +108,7 @@ pub(crate) async fn drain(reach: &Reach, replica: &Arc<Replica>) -> Result<bool,
 
 /// While some GSIs await their bulk load, sends the queued updates to the other GSIs.
 async fn send_ahead(
-    reach: &Reach,
+    reach: &LeaderContext,
     replica: &Arc<Replica>,
     route: &TableRoute,
 ) -> Result<Ahead, DutyError> {
@@ -122,7 +125,10 @@ async fn send_ahead(
     Ok(ahead)
 }
 
-fn route_of(reach: &Reach, partition: PartitionNumber) -> Result<Arc<TableRoute>, DutyError> {
+fn route_of(
+    reach: &LeaderContext,
+    partition: PartitionNumber,
+) -> Result<Arc<TableRoute>, DutyError> {
     let view = reach.catalog.view();
     let record = view.read::<PartitionRecord>(&partition.record_id())?;
     let name = record.ok_or(RouteError::Gone)?.record.table_name;
@@ -146,7 +152,7 @@ fn next(replica: &Replica, from: u64) -> Result<Vec<OutboxEntry>, DutyError> {
 
 /// Sends each index partition its entries, to all at the same time.
 async fn send_all(
-    reach: &Reach,
+    reach: &LeaderContext,
     replica: &Arc<Replica>,
     route: &TableRoute,
     entries: Vec<OutboxEntry>,

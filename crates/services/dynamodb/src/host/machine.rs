@@ -20,7 +20,7 @@ const TERM_BYTES: usize = 8;
 
 /// The outcome of a committed command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum CommandOutcome {
     /// The partition applied the Raft command, with this outcome. None for a no-op command.
     Applied(Option<Outcome>),
     /// The command was not applied: it was appended to the Raft log in another term than the one in which the leader evaluated it.
@@ -39,11 +39,11 @@ pub(crate) fn command(term: u64, effect: &[u8]) -> Vec<u8> {
 ///
 /// # Errors
 /// If the reply is malformed.
-pub(crate) fn fate(reply: &[u8]) -> io::Result<Fate> {
+pub(crate) fn fate(reply: &[u8]) -> io::Result<CommandOutcome> {
     match reply.split_first() {
-        Some((&APPLIED, [])) => Ok(Fate::Applied(None)),
-        Some((&APPLIED, rest)) => Ok(Fate::Applied(Some(Outcome::decode(rest)?))),
-        Some((&OTHER_TERM, [])) => Ok(Fate::OtherTerm),
+        Some((&APPLIED, [])) => Ok(CommandOutcome::Applied(None)),
+        Some((&APPLIED, rest)) => Ok(CommandOutcome::Applied(Some(Outcome::decode(rest)?))),
+        Some((&OTHER_TERM, [])) => Ok(CommandOutcome::OtherTerm),
         _ => Err(io::Error::other("an answer of the partition is damaged")),
     }
 }
@@ -84,7 +84,7 @@ impl PartitionMachine {
         }
     }
 
-    fn tell_of_splits(&self, effects: &[&[u8]], mark: &[u8]) -> io::Result<()> {
+    fn notify_splits(&self, effects: &[&[u8]], mark: &[u8]) -> io::Result<()> {
         let voters = voters_at(mark)?;
         let decoded = effects
             .iter()
@@ -108,7 +108,7 @@ impl DurableMachine for PartitionMachine {
         self.partition.mark()
     }
 
-    fn is_whole(&self) -> bool {
+    fn is_complete(&self) -> bool {
         !self.partition.is_loading()
     }
 
@@ -136,7 +136,7 @@ impl DurableMachine for PartitionMachine {
             fates[*at].extend_from_slice(&outcome);
         }
         if self.partition.source().generation != generation {
-            self.tell_of_splits(&bytes, mark)?;
+            self.notify_splits(&bytes, mark)?;
         }
         if self.partition.stats().outbox > 0 {
             self.wakeups.work.notify_one();

@@ -20,7 +20,7 @@ use quorate_region::transport::{Caller, Requester, Router};
 
 use crate::backups::Site;
 use crate::global::Region;
-use crate::host::duties::{Duties, Reach};
+use crate::host::duties::{Duties, LeaderContext};
 use crate::host::heat::HeatLimits;
 use crate::host::known::{ITEMS_FORMAT, Known, Scope};
 use crate::host::machine::{SplitDone, Wakeups};
@@ -39,7 +39,7 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 /// With more partitions than this, polls are rarer. Writes and changes of the catalog still cause one at once.
 const MANY_PARTITIONS: usize = 200;
 /// The retry delay for registering this node's data folder in the catalog.
-const TELL_AGAIN: Duration = Duration::from_millis(200);
+const REGISTER_RETRY: Duration = Duration::from_millis(200);
 
 /// A node's DynamoDB configuration.
 #[derive(Clone)]
@@ -272,7 +272,7 @@ impl PartitionHost {
                 .expect("a host runs once");
             let mut wakeup = self.catalog.view().watch(&[String::from("dynamodb/")]);
             let mut known = Known::default();
-            let reach = Reach {
+            let reach = LeaderContext {
                 recorder: self.config.recorder.clone(),
                 own: self.config.own.node.clone(),
                 catalog: self.catalog.clone(),
@@ -285,7 +285,7 @@ impl PartitionHost {
             let bytes = self.config.split_bytes;
             let heat = self.config.split_heat;
             let mut duties = Duties::new(reach, self.wakeups.work.clone(), bytes, heat);
-            let telling = tokio::spawn(self.clone().tell_home());
+            let telling = tokio::spawn(self.clone().register_home());
             let reclaiming = tokio::spawn(super::reclaim::reclaim(self.store.clone()));
             let mut is_routine = true;
             loop {
@@ -317,7 +317,7 @@ impl PartitionHost {
     }
 
     /// Registers this node's data folder id in the catalog, retrying until it succeeds.
-    async fn tell_home(self: Arc<Self>) {
+    async fn register_home(self: Arc<Self>) {
         let node = self.config.own.node.as_str();
         let record = NodeHome {
             home: self.home,
@@ -326,18 +326,18 @@ impl PartitionHost {
             takes_seeds: true,
         };
         loop {
-            let told = match self.catalog.read::<NodeHome>(node).await {
+            let reported = match self.catalog.read::<NodeHome>(node).await {
                 Ok(Some(read)) if read.record == record => return,
                 Ok(_) => self.catalog.commit(Txn::new().put(node, &record)).await,
                 Err(e) => Err(e),
             };
-            match told {
+            match reported {
                 Ok(_) => return,
                 Err(e) => {
                     tracing::debug!(error = %e, "the catalog does not know this node's folder yet")
                 }
             }
-            tokio::time::sleep(TELL_AGAIN).await;
+            tokio::time::sleep(REGISTER_RETRY).await;
         }
     }
 

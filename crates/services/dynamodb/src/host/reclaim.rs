@@ -20,10 +20,11 @@ pub(super) async fn reclaim(store: Store) {
         if !store.has_much_waste() {
             continue;
         }
-        let (began, store, (tell, told)) = (Instant::now(), store.clone(), oneshot::channel());
+        let (began, store, (sender, receiver)) =
+            (Instant::now(), store.clone(), oneshot::channel());
         // Use a detached thread, so that the node's shutdown does not wait for it.
-        std::thread::spawn(move || tell.send(store.drop_dead_rows()));
-        let rest = match told.await {
+        std::thread::spawn(move || sender.send(store.drop_dead_rows()));
+        let rest = match receiver.await {
             Ok(Ok(true)) => {
                 tracing::info!(took = ?began.elapsed(), "deleted items were removed from the files");
                 began.elapsed() * REST_FACTOR

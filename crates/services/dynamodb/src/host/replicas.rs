@@ -13,7 +13,7 @@ use crate::model::PartitionNumber;
 pub(crate) struct Replicas {
     running: RwLock<HashMap<PartitionNumber, Arc<Replica>>>,
     /// For each split in progress of a partition that this node leads: the node that should lead the new partition.
-    heirs: Mutex<HashMap<PartitionNumber, VoterId>>,
+    successors: Mutex<HashMap<PartitionNumber, VoterId>>,
 }
 
 impl Replicas {
@@ -39,16 +39,19 @@ impl Replicas {
     }
 
     /// Records the node that should lead the new (right) partition of an upcoming split.
-    pub(crate) fn note_heir(&self, right: PartitionNumber, heir: Option<&NodeId>) {
-        let mut heirs = self.heirs.lock().expect("no holder panics");
-        match heir {
-            Some(heir) => heirs.insert(right, voter_id(heir)),
-            None => heirs.remove(&right),
+    pub(crate) fn note_successor(&self, right: PartitionNumber, successor: Option<&NodeId>) {
+        let mut successors = self.successors.lock().expect("no holder panics");
+        match successor {
+            Some(successor) => successors.insert(right, voter_id(successor)),
+            None => successors.remove(&right),
         };
     }
 
     /// Takes the node that should lead the new partition of a split, once that partition exists.
-    pub(crate) fn take_heir(&self, right: PartitionNumber) -> Option<VoterId> {
-        self.heirs.lock().expect("no holder panics").remove(&right)
+    pub(crate) fn take_successor(&self, right: PartitionNumber) -> Option<VoterId> {
+        self.successors
+            .lock()
+            .expect("no holder panics")
+            .remove(&right)
     }
 }

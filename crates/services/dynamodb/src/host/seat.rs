@@ -9,7 +9,7 @@ use tokio::sync::Notify;
 use quorate_base::UnixMillis;
 use quorate_control::Stored;
 use quorate_dynamo_global::{
-    self as protocol, Ask, Hold, Leader, Progress, Reply, Trouble, Written,
+    self as protocol, Ask, Hold, Leader, Progress, ReplicationError, Reply, Written,
 };
 use quorate_dynamo_store::{
     Effect, HashRange, ItemKey, MemberId, Partition, Plan, ShareEffect, WriteOp,
@@ -137,7 +137,7 @@ impl Seat {
         self,
         flag: fn(&SeatState) -> &AtomicBool,
         wakeup: &Arc<Notify>,
-        work: impl Future<Output = Result<(), Trouble>> + Send + 'static,
+        work: impl Future<Output = Result<(), ReplicationError>> + Send + 'static,
     ) {
         if flag(&self.replica.seat).swap(true, Ordering::AcqRel) {
             return;
@@ -155,7 +155,7 @@ impl Seat {
         });
     }
 
-    fn table(&self) -> Result<&str, Trouble> {
+    fn table(&self) -> Result<&str, ReplicationError> {
         let known = &self.replica.seat.table;
         if let Some(name) = known.get() {
             return Ok(name);
@@ -166,8 +166,8 @@ impl Seat {
             .view()
             .read::<PartitionRecord>(&self.replica.number.record_id());
         let stored = read
-            .map_err(Trouble::unavailable)?
-            .ok_or(Trouble::Elsewhere)?;
+            .map_err(ReplicationError::unavailable)?
+            .ok_or(ReplicationError::Elsewhere)?;
         Ok(known.get_or_init(|| stored.record.table_name))
     }
 }
@@ -199,18 +199,22 @@ impl Leader for Seat {
             .applied_beyond(self.replica.group.applied_index())
     }
 
-    async fn confirm(&self) -> Result<(), Trouble> {
+    async fn confirm(&self) -> Result<(), ReplicationError> {
         Ok(self.replica.confirmed(|| ()).await?)
     }
 
-    async fn hold(&self, keys: &[ItemKey]) -> Result<Hold, Trouble> {
+    async fn hold(&self, keys: &[ItemKey]) -> Result<Hold, ReplicationError> {
         let term = self.replica.lead().await?;
         let latch = self.replica.latch(keys).await?;
         self.replica.drain(keys).await?;
         Ok(Hold { term, latch })
     }
 
-    async fn commit(&self, effect: ShareEffect, hold: Option<Hold>) -> Result<bool, Trouble> {
+    async fn commit(
+        &self,
+        effect: ShareEffect,
+        hold: Option<Hold>,
+    ) -> Result<bool, ReplicationError> {
         let effect = Effect::Share(effect);
         let settled = match hold {
             Some(hold) => {
@@ -225,28 +229,28 @@ impl Leader for Seat {
         Ok(settled == Settled::Done)
     }
 
-    async fn ask(&self, to: MemberId, ask: &Ask) -> Result<Reply, Trouble> {
+    async fn ask(&self, to: MemberId, ask: &Ask) -> Result<Reply, ReplicationError> {
         self.region.ask(self.table()?, to, ask).await
     }
 }
 
-impl From<Trouble> for Refusal {
-    fn from(trouble: Trouble) -> Refusal {
+impl From<ReplicationError> for Refusal {
+    fn from(trouble: ReplicationError) -> Refusal {
         match trouble {
-            Trouble::Elsewhere => Refusal::Elsewhere,
-            Trouble::Unavailable(why) => Refusal::Unavailable(why),
-            Trouble::Unknown(why) => Refusal::Unknown(why),
+            ReplicationError::Elsewhere => Refusal::Elsewhere,
+            ReplicationError::Unavailable(why) => Refusal::Unavailable(why),
+            ReplicationError::Unknown(why) => Refusal::Unknown(why),
         }
     }
 }
 
-impl From<Refusal> for Trouble {
-    fn from(refusal: Refusal) -> Trouble {
+impl From<Refusal> for ReplicationError {
+    fn from(refusal: Refusal) -> ReplicationError {
         match refusal {
-            Refusal::NotLeader(_) => Trouble::unavailable("another replica leads"),
-            Refusal::Elsewhere => Trouble::Elsewhere,
-            Refusal::Invalid(why) | Refusal::Unavailable(why) => Trouble::Unavailable(why),
-            Refusal::Unknown(why) => Trouble::Unknown(why),
+            Refusal::NotLeader(_) => ReplicationError::unavailable("another replica leads"),
+            Refusal::Elsewhere => ReplicationError::Elsewhere,
+            Refusal::Invalid(why) | Refusal::Unavailable(why) => ReplicationError::Unavailable(why),
+            Refusal::Unknown(why) => ReplicationError::Unknown(why),
         }
     }
 }

@@ -69,7 +69,7 @@ impl PartitionHost {
         spec: PartitionSpec,
     ) -> Result<(), String> {
         let (parts, mut waiting) = mpsc::channel(WAITING_MAX);
-        let (tell, planted) = oneshot::channel();
+        let (sender, planted) = oneshot::channel();
         let inlet = Inlet {
             parts,
             planted,
@@ -87,7 +87,7 @@ impl PartitionHost {
                 Err(error) => tracing::warn!(partition = %number, %error, "a seed is dropped"),
             }
             // Ignore a failed reply: the bulk load's sender may have given up.
-            let _ = tell.send(planted.map_err(|error| error.to_string()));
+            let _ = sender.send(planted.map_err(|error| error.to_string()));
         };
         let thread = std::thread::Builder::new().name(String::from("seed"));
         thread.spawn(plant).map(drop).map_err(|e| e.to_string())

@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 
 use quorate_dynamo_store::Outcome;
 
-use crate::host::machine::{Fate, fate};
+use crate::host::machine::{CommandOutcome, fate};
 use crate::messages::Refusal;
 
 /// Longest wait for a quorum.
@@ -25,15 +25,15 @@ pub(crate) enum Settled {
 
 /// A Raft command (effect) in flight, and the reply to send once it is applied.
 pub(crate) struct Settling<A> {
-    pub(crate) told: oneshot::Receiver<Result<Settled, Refusal>>,
+    pub(crate) settled: oneshot::Receiver<Result<Settled, Refusal>>,
     pub(crate) answer: A,
 }
 
 impl Settling<()> {
     /// Attaches the reply to send once the Raft command is applied.
     pub(crate) fn with<A>(self, answer: A) -> Settling<A> {
-        let told = self.told;
-        Settling { told, answer }
+        let settled = self.settled;
+        Settling { settled, answer }
     }
 }
 
@@ -41,7 +41,7 @@ impl<A> Settling<A> {
     /// Waits for the outcome of the proposed Raft command.
     pub(crate) async fn wait(self) -> Result<(Settled, A), Refusal> {
         let unknown = |why: &str| Refusal::Unknown(why.to_owned());
-        match tokio::time::timeout(QUORUM_TIMEOUT, self.told).await {
+        match tokio::time::timeout(QUORUM_TIMEOUT, self.settled).await {
             Ok(Ok(settled)) => Ok((settled?, self.answer)),
             Ok(Err(_)) => Err(unknown("the node is stopping")),
             Err(_) => Err(unknown("no quorum answered in time")),
@@ -55,13 +55,15 @@ pub(crate) fn settled(reply: &[u8]) -> Result<Settled, Refusal> {
 }
 
 /// Maps a command's outcome to the result for its proposer.
-pub(crate) fn settled_as(fate: Fate) -> Result<Settled, Refusal> {
+pub(crate) fn settled_as(fate: CommandOutcome) -> Result<Settled, Refusal> {
     match fate {
-        Fate::Applied(None | Some(Outcome::Applied | Outcome::Ignored | Outcome::Next(_))) => {
-            Ok(Settled::Done)
+        CommandOutcome::Applied(
+            None | Some(Outcome::Applied | Outcome::Ignored | Outcome::Next(_)),
+        ) => Ok(Settled::Done),
+        CommandOutcome::OtherTerm | CommandOutcome::Applied(Some(Outcome::Stale)) => {
+            Ok(Settled::Again)
         }
-        Fate::OtherTerm | Fate::Applied(Some(Outcome::Stale)) => Ok(Settled::Again),
-        Fate::Applied(Some(Outcome::WrongPartition)) => Err(Refusal::Elsewhere),
-        Fate::Applied(Some(Outcome::Refused)) => Ok(Settled::Refused),
+        CommandOutcome::Applied(Some(Outcome::WrongPartition)) => Err(Refusal::Elsewhere),
+        CommandOutcome::Applied(Some(Outcome::Refused)) => Ok(Settled::Refused),
     }
 }

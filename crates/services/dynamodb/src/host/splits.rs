@@ -20,7 +20,7 @@ use quorate_dynamo_store::{
     Effect, Partition, PartitionId, PartitionStats, SplitPlan, StoreError, Taps,
 };
 
-use crate::host::duties::{DutyError, Reach};
+use crate::host::duties::{DutyError, LeaderContext};
 use crate::host::heat::{Cut, decide_cut};
 use crate::host::moves;
 use crate::host::replica::Replica;
@@ -73,7 +73,7 @@ fn is_hopeless(found: &Mutex<Option<Instant>>) -> bool {
 
 /// Takes the next steps of a split.
 pub(crate) async fn drive(
-    reach: &Reach,
+    reach: &LeaderContext,
     replica: &Arc<Replica>,
     record: &PartitionRecord,
     reason: Reason,
@@ -105,8 +105,8 @@ pub(crate) async fn drive(
             // that clock, which stands still while nobody writes.
             replica.set_taps(Taps::default(), 0).await?;
         }
-        let heir = spread::choose(reach, replica, record);
-        reach.replicas.note_heir(right, heir.as_ref());
+        let successor = spread::choose(reach, replica, record);
+        reach.replicas.note_successor(right, successor.as_ref());
         replica.command(&split).await?;
         // If the partition still covers the split point, the split command was refused or belonged to an earlier Raft term. The two
         // halves must then not be written to the catalog.
@@ -114,8 +114,8 @@ pub(crate) async fn drive(
             let why = String::from("the split was not carried out");
             return Err(Refusal::Unavailable(why).into());
         }
-        if let Some(heir) = heir {
-            preferred = spread::until_led(reach, right, heir).await;
+        if let Some(successor) = successor {
+            preferred = spread::until_led(reach, right, successor).await;
         }
     }
     replica.heat.cool();

@@ -12,12 +12,12 @@ use tokio::time::Instant;
 use quorate_base::NodeId;
 use quorate_consensus::voter_id;
 
-use crate::host::duties::Reach;
+use crate::host::duties::LeaderContext;
 use crate::host::replica::Replica;
 use crate::model::{PartitionNumber, PartitionRecord};
 
 /// How long a split's new partition waits for its intended leader to take over. After that, this node leads it.
-const HEIR_TIMEOUT: Duration = Duration::from_millis(600);
+const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(600);
 /// The timeout for this node to become the leader of a split's right half.
 const OWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout for asking the intended leader of a split's new partition to start an election.
@@ -31,15 +31,23 @@ const BEHIND_MAX: u64 = 64;
 
 /// Chooses the leader of a split's new partition: one of `able` that leads fewer partitions than this node, which keeps leading the
 /// old partition.
-fn decide_heir(own: &NodeId, able: &[NodeId], leads: &BTreeMap<NodeId, usize>) -> Option<NodeId> {
+fn decide_successor(
+    own: &NodeId,
+    able: &[NodeId],
+    leads: &BTreeMap<NodeId, usize>,
+) -> Option<NodeId> {
     let leads = |node: &NodeId| leads.get(node).copied().unwrap_or(0);
     let others = able.iter().filter(|node| *node != own);
-    let heir = others.min_by_key(|node| (leads(node), (*node).clone()))?;
-    (leads(heir) < leads(own)).then(|| heir.clone())
+    let successor = others.min_by_key(|node| (leads(node), (*node).clone()))?;
+    (leads(successor) < leads(own)).then(|| successor.clone())
 }
 
 /// Chooses another node to lead a split's new (right) partition. This node keeps leading the left one.
-pub(crate) fn choose(reach: &Reach, left: &Replica, record: &PartitionRecord) -> Option<NodeId> {
+pub(crate) fn choose(
+    reach: &LeaderContext,
+    left: &Replica,
+    record: &PartitionRecord,
+) -> Option<NodeId> {
     let progress = left.group.progress();
     let follows = |node: &&NodeId| {
         let matched = progress.matched.get(&voter_id(node));
@@ -50,23 +58,27 @@ pub(crate) fn choose(reach: &Reach, left: &Replica, record: &PartitionRecord) ->
     for stored in reach.catalog.view().list::<PartitionRecord>().ok()? {
         *leads.entry(stored.record.preferred).or_default() += 1;
     }
-    decide_heir(&reach.own, &able, &leads)
+    decide_successor(&reach.own, &able, &leads)
 }
 
-/// Waits until a split's right half has a leader, preferably `heir`, and returns that leader.
-pub(crate) async fn until_led(reach: &Reach, right: PartitionNumber, heir: NodeId) -> NodeId {
-    let id = voter_id(&heir);
-    let deadline = Instant::now() + HEIR_TIMEOUT;
+/// Waits until a split's right half has a leader, preferably `successor`, and returns that leader.
+pub(crate) async fn until_led(
+    reach: &LeaderContext,
+    right: PartitionNumber,
+    successor: NodeId,
+) -> NodeId {
+    let id = voter_id(&successor);
+    let deadline = Instant::now() + SUCCESSOR_TIMEOUT;
     let mut ask_at = Instant::now();
     while Instant::now() < deadline {
         if let Some(replica) = reach.replicas.get(right) {
             if replica.group.leadership().leader == Some(id) {
-                return heir;
+                return successor;
             }
             if Instant::now() >= ask_at {
                 // The chosen node does not know the new Raft group until it has applied the split itself.
-                let asked = replica.group.call_to_lead(id, ASK_TIMEOUT).await;
-                if matches!(asked, Ok(true)) {
+                let reply = replica.group.call_to_lead(id, ASK_TIMEOUT).await;
+                if matches!(reply, Ok(true)) {
                     ask_at = Instant::now() + ELECTION_TIME;
                 }
             }
@@ -100,10 +112,10 @@ mod tests {
             ([2, 1, 0], &all[..2], Some("b-1")),
             ([2, 1, 0], &all[..1], None),
         ];
-        for (leads, able, heir) in cases {
+        for (leads, able, successor) in cases {
             let leads = all.iter().cloned().zip(leads).collect();
-            let decided = decide_heir(&all[0], able, &leads);
-            assert_eq!(decided, heir.map(node), "{leads:?}");
+            let decided = decide_successor(&all[0], able, &leads);
+            assert_eq!(decided, successor.map(node), "{leads:?}");
         }
     }
 }

@@ -116,11 +116,11 @@ impl PartitionHost {
             if self.replicas.get(done.right).is_some() || record.is_some() {
                 return Ok(());
             }
-            let heir = self.replicas.take_heir(done.right);
+            let successor = self.replicas.take_successor(done.right);
             let leader = left.group.leadership().leader;
             let origin = Origin {
                 voters: done.voters,
-                preferred_leader: heir.or(leader).unwrap_or(0),
+                preferred_leader: successor.or(leader).unwrap_or(0),
                 has_served: false,
             };
             let beginning = Beginning::Split(origin);

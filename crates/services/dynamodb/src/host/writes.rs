@@ -10,7 +10,7 @@ use quorate_base::UnixMillis;
 use quorate_consensus::GroupError;
 use quorate_dynamo_store::{Effect, ItemKey, Latch, WriteAnswer, WriteError, WriteOp};
 
-use crate::host::machine::{Fate, command, fate};
+use crate::host::machine::{CommandOutcome, command, fate};
 use crate::host::replica::{POLL_PAUSE, READS_MAX, Replica, not_done, unread};
 use crate::host::settling::{QUORUM_TIMEOUT, Settled, Settling, settled, settled_as};
 use crate::messages::{Answer, Refusal};
@@ -43,8 +43,8 @@ impl Replica {
             let changes_nothing;
             let mut evaluated = self.partition.evaluate_after(term, now, op, &latch);
             if evaluated.is_err() && !on_expected {
-                let poll = || self.partition.evaluate(now, op, &latch);
-                evaluated = self.confirmed(poll).await?;
+                let read = || self.partition.evaluate(now, op, &latch);
+                evaluated = self.confirmed(read).await?;
             }
             let settling = match evaluated {
                 Ok(mut evaluated) => {
@@ -107,11 +107,11 @@ impl Replica {
     }
 
     /// Re-evaluates a refused write as a strong read: a refusal reveals the state, so it must not be stale.
-    pub(crate) async fn confirmed<T>(&self, poll: impl Fn() -> T) -> Result<T, Refusal> {
+    pub(crate) async fn confirmed<T>(&self, read: impl Fn() -> T) -> Result<T, Refusal> {
         for _ in 0..READS_MAX {
             let permit = self.group.read_permit(QUORUM_TIMEOUT).await;
             let permit = permit.map_err(not_done)?;
-            let found = poll();
+            let found = read();
             if permit.still_valid() {
                 return Ok(found);
             }
@@ -141,7 +141,7 @@ impl Replica {
         held: T,
     ) -> Result<Settling<()>, Refusal> {
         let submitted = self.group.submit(command(term, effect)).map_err(not_done)?;
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         let replica = self.clone();
         tokio::spawn(async move {
             let settled = match submitted.answer().await {
@@ -151,13 +151,16 @@ impl Replica {
             };
             let unknown = matches!(settled, Err(Refusal::Unknown(_)));
             // The caller may have gone away.
-            let _ = tell.send(settled);
+            let _ = sender.send(settled);
             if unknown {
                 replica.wait_out(term).await;
             }
             drop(held);
         });
-        Ok(Settling { told, answer: () })
+        Ok(Settling {
+            settled: receiver,
+            answer: (),
+        })
     }
 
     /// Proposes a Raft command that does not depend on any state that was read.
@@ -171,7 +174,11 @@ impl Replica {
     }
 
     /// Proposes a Raft command (effect) that was evaluated in `term`, and returns its outcome.
-    pub(crate) async fn outcome(&self, term: u64, effect: Vec<u8>) -> Result<Fate, Refusal> {
+    pub(crate) async fn outcome(
+        &self,
+        term: u64,
+        effect: Vec<u8>,
+    ) -> Result<CommandOutcome, Refusal> {
         let command = command(term, &effect);
         match self.group.propose(command, QUORUM_TIMEOUT).await {
             Ok(reply) => fate(&reply).map_err(|e| Refusal::Unknown(e.to_string())),

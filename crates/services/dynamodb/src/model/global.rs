@@ -146,12 +146,12 @@ impl Global {
     }
 
     /// Merges another region's copy of the global table's membership and settings.
-    pub(crate) fn merge(&mut self, told: &Global) {
-        self.group.merge(&told.group.members);
-        if told.edition > self.edition {
-            (self.edition, self.settings) = (told.edition, told.settings.clone());
+    pub(crate) fn merge(&mut self, reported: &Global) {
+        self.group.merge(&reported.group.members);
+        if reported.edition > self.edition {
+            (self.edition, self.settings) = (reported.edition, reported.settings.clone());
         }
-        for (id, terms) in &told.terms {
+        for (id, terms) in &reported.terms {
             if self
                 .terms
                 .get(id)

@@ -163,7 +163,7 @@ impl TableTaps {
     }
 
     /// The table's streams and backups, in the form that is sent to its partitions.
-    pub(crate) fn told(&self) -> Taps {
+    pub(crate) fn for_partitions(&self) -> Taps {
         let streams = self.all_streams().map(|stream| Tap {
             id: stream.tap,
             is_open: stream.ended_at.is_none(),

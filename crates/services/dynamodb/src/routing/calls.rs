@@ -175,7 +175,7 @@ impl PartitionCalls {
             WRITE_TIMEOUT
         };
         let mut op = op;
-        let mut asked_in_vain = 0;
+        let mut failed_attempts = 0;
         let mut elsewhere = 0;
         let mut why = String::from("no replica is registered");
         loop {
@@ -223,9 +223,9 @@ impl PartitionCalls {
                     }
                 }
             }
-            asked_in_vain += 1;
-            if asked_in_vain >= route.replicas.len() {
-                asked_in_vain = 0;
+            failed_attempts += 1;
+            if failed_attempts >= route.replicas.len() {
+                failed_attempts = 0;
                 tokio::time::sleep(ELECTION_PAUSE).await;
             }
         }
@@ -364,26 +364,26 @@ impl PartitionCalls {
 /// Updates the route from a refusal, and returns the reason for the retry.
 fn note_refusal(
     route: &PartitionRoute,
-    asked: usize,
+    tried: usize,
     refusal: Refusal,
     repeatable: bool,
 ) -> Result<String, RouteError> {
     match refusal {
-        Refusal::NotLeader(Some(node)) if route.replicas[asked].node != node => {
+        Refusal::NotLeader(Some(node)) if route.replicas[tried].node != node => {
             route.believe(&node);
             Ok(format!("{node} is reported as the leader"))
         }
         Refusal::NotLeader(_) => {
-            route.doubt(asked);
+            route.doubt(tried);
             Ok(String::from("no replica leads"))
         }
         Refusal::Invalid(words) => Err(RouteError::Invalid(words)),
         Refusal::Elsewhere => {
-            route.doubt(asked);
+            route.doubt(tried);
             Ok(String::from("the partition is being moved"))
         }
         Refusal::Unavailable(why) => {
-            route.doubt(asked);
+            route.doubt(tried);
             Ok(why)
         }
         Refusal::Unknown(why) if repeatable => Ok(why),

@@ -24,7 +24,7 @@ impl PartitionCalls {
         while let Some(position) = next {
             let op = Op::Changes(ChangeOp::Extent {
                 position,
-                taps: table.taps.told(),
+                taps: table.taps.for_partitions(),
                 seal_ms,
             });
             let Answer::Extent(extent) = self

@@ -53,13 +53,13 @@ impl PartitionRoute {
         }
     }
 
-    /// After the replica at index `asked` failed as the leader, presumes that the next replica leads.
-    pub fn doubt(&self, asked: usize) {
+    /// After the replica at index `tried` failed as the leader, presumes that the next replica leads.
+    pub fn doubt(&self, tried: usize) {
         // Advance only if no other caller has changed the cached leader meanwhile.
-        let next = (asked + 1) % self.replicas.len().max(1);
+        let next = (tried + 1) % self.replicas.len().max(1);
         let _ = self
             .leader
-            .compare_exchange(asked, next, Ordering::Relaxed, Ordering::Relaxed);
+            .compare_exchange(tried, next, Ordering::Relaxed, Ordering::Relaxed);
     }
 
     /// The replica that an eventually consistent read tries first: round-robin, a few reads at a time.

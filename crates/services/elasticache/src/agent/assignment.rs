@@ -91,7 +91,7 @@ impl AgentHost {
     pub(crate) async fn change(
         &self,
         cache: &Stored<Cache>,
-        told: Option<&str>,
+        event: Option<&str>,
         change: impl Fn(&mut Cache),
     ) -> Result<(), CatalogError> {
         retry(|| async {
@@ -107,9 +107,9 @@ impl AgentHost {
             }
             let mut txn = Txn::new().replace(&read, &record);
             let membership = events::membership_changes(&read.id, &read.record, &record);
-            for message in membership.iter().map(String::as_str).chain(told) {
+            for message in membership.iter().map(String::as_str).chain(event) {
                 let now = quorate_base::UnixMillis::now();
-                txn = events::tell(txn, now, &read.id, &record, message);
+                txn = events::add_event(txn, now, &read.id, &record, message);
             }
             self.catalog.commit(txn).await.map(|_| ())
         })

@@ -94,7 +94,7 @@ impl Member {
             engine.has_epoch = epoch;
         }
         let is_whole = engine.is_whole;
-        let lost = is_whole && (self.vigil.primary_dead || is_primary_lost(&nodes));
+        let lost = is_whole && (self.death_watch.primary_dead || is_primary_lost(&nodes));
         self.lost_since = lost.then(|| self.lost_since.unwrap_or_else(Instant::now));
         notes.silent_primary = silent_primary(&nodes, shard);
         notes.known_since = knows_all(&record.topology, &nodes)
@@ -111,7 +111,7 @@ impl Member {
             nodes: &nodes,
             linked: replica.is_some_and(|replica| replica.linked && !replica.copying),
             is_whole,
-            primary_dead: self.vigil.primary_dead,
+            primary_dead: self.death_watch.primary_dead,
             known_ms: notes.known_since.map_or(0, millis),
             promoting: notes
                 .promoted_at
@@ -317,7 +317,7 @@ impl Member {
             "Test failover could not be carried out: the replica gave up {TEST_FAILOVER_TRIES_MAX} times"
         );
         let now = UnixMillis::now();
-        let txn = events::tell(Txn::new(), now, &cache.id, &cache.record, &message);
+        let txn = events::add_event(Txn::new(), now, &cache.id, &cache.record, &message);
         self.host.catalog.commit(txn).await?;
         Ok(false)
     }

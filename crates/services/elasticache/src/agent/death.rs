@@ -24,18 +24,18 @@ const ALERT_FOR: Duration = Duration::from_millis(500);
 
 /// Detects the death of a replica's primary through an idle TCP connection.
 #[derive(Default)]
-pub(crate) struct Vigil {
+pub(crate) struct DeathWatch {
     line: Option<(SocketAddr, TcpStream)>,
     ended: Option<Instant>,
     /// Whether the replica's link is down and its primary's port is closed.
     pub(crate) primary_dead: bool,
 }
 
-impl Vigil {
+impl DeathWatch {
     /// Updates the detector of the primary's death from the replica's replication status.
     pub(crate) async fn poll(&mut self, replica: Option<&ReplicaInfo>) {
         let Some((primary, linked)) = replica.and_then(|r| Some((r.primary?, r.linked))) else {
-            *self = Vigil::default();
+            *self = DeathWatch::default();
             return;
         };
         self.line.take_if(|(at, _)| *at != primary);

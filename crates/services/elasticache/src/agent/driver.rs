@@ -68,7 +68,7 @@ impl Driven for Member {
         if cache.record.settings.is_encrypted_at_rest() {
             let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
             let event = |text: &str| {
-                events::tell(
+                events::add_event(
                     Txn::new(),
                     UnixMillis::now(),
                     &cache.id,
@@ -103,7 +103,7 @@ impl Driven for Member {
         match &self.engine {
             Some(engine) => tokio::select! {
                 _ = engine.process().exited() => {}
-                () = self.vigil.stirred() => {}
+                () = self.death_watch.stirred() => {}
                 _ = self.turns.changed() => {}
                 () = self.host.fence_poll_due() => {}
                 () = self.host.lease.polling().alerted() => {}
@@ -115,7 +115,7 @@ impl Driven for Member {
     async fn failed(&mut self, error: StepError) {
         tracing::warn!(member = %self.id.folder(), %error, "a step failed and will be retried");
         if !self.is_busy(&error) {
-            tell_trouble(self, &error);
+            report_trouble(self, &error);
         }
     }
 
@@ -126,7 +126,7 @@ impl Driven for Member {
     }
 }
 
-fn tell_trouble(member: &mut Member, e: &StepError) {
+fn report_trouble(member: &mut Member, e: &StepError) {
     let Ok(Some(cache)) = member.host.cache_of(&member.id) else {
         return;
     };
@@ -134,5 +134,5 @@ fn tell_trouble(member: &mut Member, e: &StepError) {
         return;
     };
     // Report an engine that has been unresponsive for long as down.
-    member.tell(shard, EngineState::Down, Some(in_short(e)));
+    member.send_report(shard, EngineState::Down, Some(in_short(e)));
 }

@@ -7,7 +7,7 @@ use quorate_control::{CatalogError, Endpoint, Stored, Txn};
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
-use crate::decide::endpoints::{Sight, Sights, decide_endpoints};
+use crate::decide::endpoints::{ObservedState, Sights, decide_endpoints};
 use crate::events;
 use crate::model::{Cache, MemberNumber, ShardNumber};
 
@@ -45,7 +45,7 @@ impl AgentHost {
             return Ok(());
         };
         let mut txn = Txn::new().replace(&read, &record);
-        let sights = Sights::from([((number, old), Sight::Away)]);
+        let sights = Sights::from([((number, old), ObservedState::Away)]);
         let endpoints = self.catalog.view().list::<Endpoint>()?;
         let endpoints: BTreeMap<_, _> = endpoints.into_iter().map(|e| (e.id.clone(), e)).collect();
         let present = endpoints
@@ -61,7 +61,7 @@ impl AgentHost {
         }
         let message = events::failover(&read.id, &record, number, old, new);
         tracing::warn!(cache = %read.id, shard = number.0, from = old.0, to = new.0, elected = election.config_epoch, "failover");
-        txn = events::tell(txn, UnixMillis::now(), &read.id, &record, &message);
+        txn = events::add_event(txn, UnixMillis::now(), &read.id, &record, &message);
         match self.catalog.commit(txn).await {
             // A conflict means that another agent recorded this election, or another change came first. The next poll sees it.
             Ok(_) | Err(CatalogError::Conflict { .. }) => Ok(()),

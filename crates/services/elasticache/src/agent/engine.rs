@@ -72,7 +72,7 @@ pub(crate) struct Engine {
     /// Whether Sentinels may promote this server to primary.
     pub(crate) promotable: bool,
     /// Whether the server was last configured as promotable, through the `replica-priority` that Sentinels read.
-    pub(crate) told_promotable: bool,
+    pub(crate) announced_promotable: bool,
     /// The newest failover epoch whose writes the server has. It is Redis Cluster's epoch in cluster mode, and otherwise the
     /// shard's epoch in the catalog.
     pub(crate) has_epoch: u64,

@@ -19,7 +19,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// How long an engine must run to count as started.
 const STARTED_AFTER: Duration = Duration::from_secs(10);
 /// How long a cache server must keep failing to start before users are notified, so that a briefly full disk causes no event.
-const TOLD_AFTER: Duration = Duration::from_secs(5);
+const NOTIFY_AFTER: Duration = Duration::from_secs(5);
 /// The limits on the lines and characters quoted from an engine's log.
 const LINES_MAX: usize = 3;
 const CHARACTERS_MAX: usize = 400;
@@ -40,7 +40,7 @@ pub(crate) struct Failing {
     pause: Duration,
     last: Instant,
     why: String,
-    told: bool,
+    is_notified: bool,
     given: Given,
 }
 
@@ -80,12 +80,12 @@ impl Member {
                 pause: PAUSE_MIN,
                 last: now,
                 why,
-                told: false,
+                is_notified: false,
                 given,
             },
         };
         let failing = self.failing.insert(failing);
-        if failing.told || failing.since.elapsed() < TOLD_AFTER {
+        if failing.is_notified || failing.since.elapsed() < NOTIFY_AFTER {
             return Ok(());
         }
         let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
@@ -94,7 +94,7 @@ impl Member {
             failing.why
         );
         self.host.record_event(cache, &message).await?;
-        failing.told = true;
+        failing.is_notified = true;
         Ok(())
     }
 
@@ -180,8 +180,8 @@ mod tests {
             log_tail: String::from("Bad file format"),
         };
         let soon = Duration::from_secs(1);
-        let told = early_end(&crashed, soon);
-        assert_eq!(told.as_deref(), Some("exit status 1: Bad file format"));
+        let reported = early_end(&crashed, soon);
+        assert_eq!(reported.as_deref(), Some("exit status 1: Bad file format"));
         assert_eq!(early_end(&crashed, STARTED_AFTER), None);
         assert_eq!(early_end(&ExitKind::Killed, soon), None);
     }

@@ -110,7 +110,7 @@ impl Member {
         let number = self.id.shard;
         let old = self.id.member;
         let new = coordinated.to;
-        let told = match &handed_over {
+        let reported = match &handed_over {
             Ok(()) => coordinated
                 .is_test
                 .then(|| events::failover(&cache.id, &cache.record, number, old, new)),
@@ -124,6 +124,6 @@ impl Member {
                 shard.end_coordinated(new, handed_over.is_ok());
             }
         };
-        Ok(self.host.change(cache, told.as_deref(), change).await?)
+        Ok(self.host.change(cache, reported.as_deref(), change).await?)
     }
 }

@@ -291,7 +291,7 @@ impl AgentHost {
         cache: &Stored<Cache>,
         message: &str,
     ) -> Result<(), CatalogError> {
-        let txn = events::tell(
+        let txn = events::add_event(
             Txn::new(),
             UnixMillis::now(),
             &cache.id,

@@ -60,7 +60,7 @@ impl Member {
             engine.process().kill().await;
             self.drop_engine();
         }
-        self.tell(
+        self.send_report(
             shard,
             EngineState::Down,
             Some(String::from("its host fails the health check")),

@@ -48,7 +48,7 @@ impl SyncNotes {
 }
 
 impl Engine {
-    fn tell_front(&self, duty: Duty) {
+    fn set_front_duty(&self, duty: Duty) {
         if let Some(open) = &self.front {
             open.front.set_duty(duty);
         }
@@ -58,7 +58,7 @@ impl Engine {
         let members = replicas
             .iter()
             .filter_map(|number| shard.members.get(number));
-        self.tell_front(Duty::Lead {
+        self.set_front_duty(Duty::Lead {
             epoch: shard.epoch.0,
             replicas: members.filter_map(|member| member.address).collect(),
             full_copies: self.sync.full_copies,
@@ -113,7 +113,7 @@ impl Member {
         if let Some(primary) = primary.filter(|at| engine.sync.follows != Some((shard.epoch, *at)))
         {
             let client = Arc::new(self.host.reach(&cache.record, primary)?);
-            engine.tell_front(Duty::Follow {
+            engine.set_front_duty(Duty::Follow {
                 epoch: shard.epoch.0,
                 primary,
                 confirm: Arc::new(move || {
@@ -181,17 +181,17 @@ impl Member {
         replicas: Replicas,
         trusted: &Replicas,
     ) -> Result<Replicas, StepError> {
-        let mut asked = Vec::new();
+        let mut requested = Vec::new();
         for number in &replicas - trusted {
             if let Some(at) = shard.members[&number].address {
                 let client = self.host.reach(cache, at)?;
-                asked.push(async move {
+                requested.push(async move {
                     let info = timeout(JOIN_MAX, client.info()).await.ok()?.ok()?;
                     (info.is_logging && info.replica?.linked).then_some(number)
                 });
             }
         }
-        let whole = join_all(asked).await.into_iter().flatten();
+        let whole = join_all(requested).await.into_iter().flatten();
         Ok(whole.chain(&replicas & trusted).collect())
     }
 
@@ -231,14 +231,14 @@ impl Member {
             if !newest.wait_for(replicas) {
                 return Ok(false);
             }
-            let told = protection_event(
+            let event = protection_event(
                 &format!("{:04}", id.shard.0),
                 was_protected,
                 newest.is_protected(),
             );
             let mut txn = Txn::new().replace(&read, &record);
-            if let Some(message) = told {
-                txn = events::tell(txn, UnixMillis::now(), &read.id, &record, &message);
+            if let Some(message) = event {
+                txn = events::add_event(txn, UnixMillis::now(), &read.id, &record, &message);
             }
             catalog.commit(txn).await.map(|_| true)
         })

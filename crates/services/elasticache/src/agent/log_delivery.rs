@@ -210,7 +210,7 @@ impl CacheLogs {
 
     async fn read_slow(&self, log: &CacheLog, after: (u64, u64)) -> Result<Excerpt, String> {
         let client = self.client(log)?;
-        let asked = async {
+        let request = async {
             Ok((
                 client.ask::<String>(&["INFO", "server"]).await?,
                 client
@@ -218,10 +218,13 @@ impl CacheLogs {
                     .await?,
             ))
         };
-        let (info, mut entries) = asked.await.map_err(|error: quorate_engines::EngineError| {
-            self.clients.lock().expect("no holder panics").remove(log);
-            error.to_string()
-        })?;
+        let (info, mut entries) =
+            request
+                .await
+                .map_err(|error: quorate_engines::EngineError| {
+                    self.clients.lock().expect("no holder panics").remove(log);
+                    error.to_string()
+                })?;
         // Slow log ids restart with the engine, so the position includes the engine's run id.
         let run = info
             .lines()

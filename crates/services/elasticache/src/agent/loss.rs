@@ -26,7 +26,7 @@ impl Member {
                 return;
             };
         let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
-        let txn = events::tell(
+        let txn = events::add_event(
             Txn::new(),
             UnixMillis::now(),
             &cache.id,

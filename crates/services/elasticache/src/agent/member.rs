@@ -15,7 +15,7 @@ use quorate_folders::EncryptedFolder;
 
 use crate::agent::assignment::MemberId;
 use crate::agent::cluster::ClusterNotes;
-use crate::agent::death::Vigil;
+use crate::agent::death::DeathWatch;
 use crate::agent::driver::StepError;
 use crate::agent::engine::{Engine, Server};
 use crate::agent::failing::{Failing, early_end, in_short};
@@ -64,9 +64,9 @@ pub(crate) struct Member {
     due_since: Option<Instant>,
     /// Since when at least one replica has been replicating from this member's engine.
     followed_since: Option<Instant>,
-    pub(crate) told: Option<MemberReport>,
+    pub(crate) last_report: Option<MemberReport>,
     pub(crate) cluster: ClusterNotes,
-    pub(crate) vigil: Vigil,
+    pub(crate) death_watch: DeathWatch,
     pub(crate) measured: Measured,
     /// Notified when a Sentinel of this node names another primary.
     pub(crate) turns: watch::Receiver<()>,
@@ -83,7 +83,7 @@ impl Member {
                 &root,
             ),
             turns: host.turns.subscribe(),
-            vigil: Vigil::default(),
+            death_watch: DeathWatch::default(),
             measured: Measured::default(),
             host,
             id,
@@ -100,7 +100,7 @@ impl Member {
             contradicts_since: None,
             due_since: None,
             followed_since: None,
-            told: None,
+            last_report: None,
             cluster: ClusterNotes::default(),
         }
     }
@@ -124,7 +124,7 @@ impl Member {
         self.due_since = None;
         self.followed_since = None;
         self.cluster = ClusterNotes::default();
-        self.vigil = Vigil::default();
+        self.death_watch = DeathWatch::default();
     }
 
     /// Queries the engine's status. `primary`: the recorded primary's address, if it is another member.
@@ -149,7 +149,7 @@ impl Member {
                 // Resume writes: the replica may have been paused to fence it from its former primary.
                 redis.client().resume_writes().await?;
             }
-            self.vigil.poll(info.replica.as_ref()).await;
+            self.death_watch.poll(info.replica.as_ref()).await;
             engine.note_info(info, epoch, is_primary);
         }
         Ok(())
@@ -186,7 +186,7 @@ impl Member {
         self.followed_since = followed.then(|| self.followed_since.unwrap_or_else(Instant::now));
         let watched = is_watched(&cache.record, shard);
         let marker = Marker::read(&self.root)?;
-        let lives = |m: &Marker| m.incarnation == record.incarnation;
+        let is_current = |m: &Marker| m.incarnation == record.incarnation;
         let settings = &cache.record.settings;
         let moved = self.engine.as_ref().and_then(|engine| engine.moved);
         let leads =
@@ -201,7 +201,7 @@ impl Member {
                         final_snapshot: None
                     }
                 ),
-            outdated: self.root.exists() && !marker.as_ref().is_some_and(lives),
+            outdated: self.root.exists() && !marker.as_ref().is_some_and(is_current),
             // In cluster mode, the engines manage replication roles among themselves.
             alone: cache.record.kind == CacheKind::Memcached || settings.cluster_mode,
             is_primary,
@@ -213,7 +213,7 @@ impl Member {
                 .host
                 .elected(&cache.id)
                 .filter(|_| settings.automatic_failover),
-            primary_dead: self.vigil.primary_dead,
+            primary_dead: self.death_watch.primary_dead,
             replaceable: self.engine.is_none()
                 && is_primary
                 && !lacks
@@ -252,7 +252,7 @@ impl Member {
             MemberStep::Discard => self.discard().await?,
             MemberStep::Start(primary) => {
                 if let Some(why) = self.pauses(&cache.record, record)? {
-                    self.tell(shard, EngineState::Down, Some(why));
+                    self.send_report(shard, EngineState::Down, Some(why));
                     return Ok(Progress::Waiting);
                 }
                 let is_restart = primary.is_some() && record.state == MemberState::Running;
@@ -260,7 +260,7 @@ impl Member {
                     && self.down_since.elapsed()
                         < restart_delay(&self.root, self.host.placed()?.len())
                 {
-                    self.tell(shard, EngineState::Down, Some(QUEUED.to_owned()));
+                    self.send_report(shard, EngineState::Down, Some(QUEUED.to_owned()));
                     return Ok(Progress::Waiting);
                 }
                 if self.sees_the_past(cache, shard).await {
@@ -270,7 +270,7 @@ impl Member {
                     Err(e @ (StepError::Engine(_) | StepError::Host(_))) => {
                         let why = in_short(&e);
                         tracing::warn!(member = %self.id.folder(), %why, "an engine did not start");
-                        self.tell(shard, EngineState::Down, Some(why.clone()));
+                        self.send_report(shard, EngineState::Down, Some(why.clone()));
                         self.note_failure(cache, record, why).await?;
                         return Ok(Progress::Waiting);
                     }
@@ -279,7 +279,7 @@ impl Member {
             }
             MemberStep::Stop => self.end_engine().await?,
             MemberStep::Replicate(primary) => {
-                if let Some(successor) = primary.filter(|_| self.vigil.primary_dead) {
+                if let Some(successor) = primary.filter(|_| self.death_watch.primary_dead) {
                     self.await_successor(&cache.record, successor).await?;
                 }
                 if let Some(engine) = &mut self.engine
@@ -291,7 +291,7 @@ impl Member {
             }
             MemberStep::Supervise => return self.supervise(cache, shard, record).await,
             MemberStep::Wait(why) => {
-                self.tell(shard, EngineState::Down, Some(why.to_owned()));
+                self.send_report(shard, EngineState::Down, Some(why.to_owned()));
                 return Ok(Progress::Waiting);
             }
         }

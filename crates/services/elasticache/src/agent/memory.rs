@@ -21,7 +21,7 @@ const RELIEVED_PERCENT: u64 = 80;
 #[derive(Debug, Default)]
 pub(crate) struct MemoryNotes {
     granted: Option<u64>,
-    told_full: bool,
+    reported_full: bool,
 }
 
 /// Reads the memory of this host, or of its container if that has less.
@@ -60,15 +60,18 @@ impl Member {
         let decide = |used| decide_memory(settings, host, capacity_of(smallest), used, granted);
         let (used, limit) = engine.limit_memory(decide).await?;
         engine.memory.granted = Some(limit);
-        engine.memory.told_full &= used * 100 >= limit * RELIEVED_PERCENT;
-        if engine.role.is_none() && !engine.memory.told_full && used * 100 >= limit * FULL_PERCENT {
+        engine.memory.reported_full &= used * 100 >= limit * RELIEVED_PERCENT;
+        if engine.role.is_none()
+            && !engine.memory.reported_full
+            && used * 100 >= limit * FULL_PERCENT
+        {
             let cause = match settings.storage_bytes_max() == Some(limit) {
                 true => "that is its maximum of DataStorage",
                 false => "its hosts have no more memory for it",
             };
             let message = format!("The cache is full at {} MiB: {cause}.", limit >> 20);
             self.host.record_event(cache, &message).await?;
-            engine.memory.told_full = true;
+            engine.memory.reported_full = true;
         }
         Ok(())
     }

@@ -49,7 +49,7 @@ impl Member {
         let refused = engine.refused.clone();
         let front = engine.front.as_ref().map(|open| open.terms.transit);
         if refused != refused_before {
-            self.tell_refused(stored).await?;
+            self.report_refused(stored).await?;
         }
         let applied = ParametersApplied {
             digest: settings_digest(&set),
@@ -74,18 +74,18 @@ impl Member {
         Ok(accounts_refused.or_else(|| without.reduce(|all, next| format!("{all}; {next}"))))
     }
 
-    /// Records the applied parameters, and emits an event for each ineffective one that is not already in `told`.
+    /// Records the applied parameters, and emits an event for each ineffective one that is not already in `reported`.
     async fn note_parameters(
         &self,
         stored: &Stored<Cache>,
-        told: &BTreeMap<String, String>,
+        reported: &BTreeMap<String, String>,
         applied: &ParametersApplied,
     ) -> Result<(), StepError> {
         let member = events::member_name(&stored.id, &stored.record, self.id.shard, self.id.member);
         let new = applied
             .without_effect
             .iter()
-            .filter(|(name, _)| !told.contains_key(*name));
+            .filter(|(name, _)| !reported.contains_key(*name));
         let new = new.map(|(name, why)| {
             format!("The parameter {name} is recorded, but has no effect on {member}: {why}")
         });

@@ -76,7 +76,7 @@ impl Member {
             && record.state == MemberState::Placed
             && self.engine.is_none();
         if waits {
-            self.tell(shard, EngineState::Down, cache.status_detail.clone());
+            self.send_report(shard, EngineState::Down, cache.status_detail.clone());
         }
         waits
     }

@@ -24,16 +24,18 @@ pub(crate) struct Settling {
 }
 
 impl Member {
-    /// The settings of the proxy (front) before a serverless cache's engine; none for other caches. `told` is the main endpoint's
-    /// configuration.
+    /// The settings of the proxy (front) before a serverless cache's engine; none for other caches. `reported` is the main
+    /// endpoint's configuration.
     pub(crate) fn serverless_terms(
         &self,
         cache: &Cache,
-        told: Option<&ClusterConfiguration>,
+        reported: Option<&ClusterConfiguration>,
     ) -> Option<Serverless> {
         let settings = cache.settings.serverless.as_ref()?;
         let own = cache.endpoint.on(self.host.config.endpoint_address);
-        let main = told.and_then(|told| told.nodes.first()).unwrap_or(&own);
+        let main = reported
+            .and_then(|reported| reported.nodes.first())
+            .unwrap_or(&own);
         Some(Serverless {
             id: digest(cache.resource_id.as_bytes()),
             host: settings

@@ -115,13 +115,13 @@ impl Member {
         shard: &Shard,
     ) -> Result<(), StepError> {
         let cache = &stored.record;
-        let told = self.cluster.may_ask_for_votes;
+        let reported = self.cluster.may_ask_for_votes;
         let may = match self.cluster.silent_primary {
             None => false,
             // Forbid elections. In a durable cache one could promote a replica that is not in sync. With a successor already
             // designated, it could promote a second one.
             Some(_) if cache.settings.durable().is_some() || shard.takeover.is_some() => false,
-            Some(_) if told == Some(true) => true,
+            Some(_) if reported == Some(true) => true,
             Some(at) => match self.host.is_gone(shard, at).await? {
                 Some(Gone::Dead) => self.lost_since.is_some_and(|at| millis(at) >= AT_ONCE_MS),
                 gone => gone.is_some(),
@@ -131,7 +131,7 @@ impl Member {
             && self.reaches_quorum(stored).await
             && self.is_furthest_replica(cache, shard).await?;
         if let Some(redis) = self.engine.as_ref().and_then(|engine| engine.redis())
-            && told != Some(may)
+            && reported != Some(may)
         {
             let value = if may { "no" } else { "yes" };
             redis

@@ -41,7 +41,7 @@ impl Member {
         record: &MemberRecord,
         primary: Option<SocketAddr>,
     ) -> Result<(), StepError> {
-        self.tell(shard, EngineState::Starting, None);
+        self.send_report(shard, EngineState::Starting, None);
         let cluster_mode = cache.record.settings.cluster_mode;
         let listen = self.settle(record, cluster_mode)?;
         let set = wanted::group_settings(self.host.catalog.view(), &cache.record)?;
@@ -84,7 +84,7 @@ impl Member {
                 refused,
                 is_whole,
                 promotable: primary.is_none(),
-                told_promotable: primary.is_none(),
+                announced_promotable: primary.is_none(),
                 has_epoch,
             });
         let started = match started {
@@ -110,7 +110,7 @@ impl Member {
             other => other?,
         }
         self.report_loss(cache, record, leads);
-        self.tell_refused(cache).await?;
+        self.report_refused(cache).await?;
         self.note_started(cache, listen, record.restarts).await
     }
 
@@ -202,13 +202,13 @@ impl Member {
     }
 
     /// Tells users which parameters the engine runs without.
-    pub(crate) async fn tell_refused(&self, cache: &Stored<Cache>) -> Result<(), StepError> {
+    pub(crate) async fn report_refused(&self, cache: &Stored<Cache>) -> Result<(), StepError> {
         let refused = self.engine.iter().flat_map(|engine| &engine.refused);
         let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
         let now = UnixMillis::now();
         let txn = refused.fold(Txn::new(), |txn, (what, why)| {
             let message = format!("{name} runs without {what}, which its engine refuses: {why}");
-            events::tell(txn, now, &cache.id, &cache.record, &message)
+            events::add_event(txn, now, &cache.id, &cache.record, &message)
         });
         if txn != Txn::new() {
             self.host.catalog.commit(txn).await?;
@@ -252,7 +252,7 @@ impl Member {
         let accounts = wanted::accounts(self.host.catalog.view(), cache)?;
         let pairs = directives.iter().map(|d| (d.name.clone(), d.value.clone()));
         let own = (PRIORITY.to_owned(), priority(primary.is_none()).to_owned());
-        let tells_zone = host.install.tells_zone();
+        let reports_zone = host.install.reports_zone();
         let config = RedisConfig {
             listen,
             tls: inner_tls(cache),
@@ -280,7 +280,7 @@ impl Member {
         }
         // Tell the engine its zone, for clients that prefer replicas in their own. A failure is not fatal.
         let zone = self.host.config.node.zone().to_string();
-        if tells_zone && let Err(error) = running.set_config("availability-zone", &zone).await {
+        if reports_zone && let Err(error) = running.set_config("availability-zone", &zone).await {
             tracing::warn!(%error, "an engine does not report its zone to clients");
         }
         Ok((Server::Redis(Box::new(running)), Some(accounts)))

@@ -64,7 +64,7 @@ impl Member {
                 !replica.copying && (!replica.linked || (down.is_some() && down == replica.primary))
             });
             self.lost_since = lost.then(|| self.lost_since.unwrap_or_else(Instant::now));
-            self.tell_priority().await?;
+            self.announce_priority().await?;
             self.hand_over(cache, shard).await?;
         }
         self.take_snapshot(cache, shard).await?;
@@ -76,15 +76,15 @@ impl Member {
             Some(info) if info.replica.is_some() => EngineState::Following,
             _ => EngineState::Leading,
         };
-        self.tell(shard, state, detail);
+        self.send_report(shard, state, detail);
         self.report_metrics(cache, shard).await;
         // Cluster elections and a serverless cache's memory use can only be detected by polling.
         let needs_polls =
             cache.record.settings.cluster_mode || cache.record.settings.is_serverless();
         let is_linked = self
-            .told
+            .last_report
             .as_ref()
-            .is_some_and(|told| told.link.is_none_or(|link| link.up));
+            .is_some_and(|reported| reported.link.is_none_or(|link| link.up));
         let is_settled = cache.record.status == Status::Available
             && is_linked
             && shard.coordinated.is_none()
@@ -97,20 +97,25 @@ impl Member {
     }
 
     /// Sets the server's `replica-priority`, which tells the Sentinels whether they may promote it.
-    async fn tell_priority(&mut self) -> Result<(), StepError> {
+    async fn announce_priority(&mut self) -> Result<(), StepError> {
         if let Some(engine) = &mut self.engine
             && let Server::Redis(redis) = &engine.server
-            && engine.promotable != engine.told_promotable
+            && engine.promotable != engine.announced_promotable
         {
             let given = priority(engine.promotable);
             redis.set_config(PRIORITY, given).await?;
-            engine.told_promotable = engine.promotable;
+            engine.announced_promotable = engine.promotable;
         }
         Ok(())
     }
 
     /// Sends the cache node's status to the controller with the host's next lease renewal, or at once if it is urgent.
-    pub(crate) fn tell(&mut self, shard: &Shard, state: EngineState, detail: Option<String>) {
+    pub(crate) fn send_report(
+        &mut self,
+        shard: &Shard,
+        state: EngineState,
+        detail: Option<String>,
+    ) {
         let info = self.engine.as_ref().and_then(|engine| engine.info.as_ref());
         let report = MemberReport {
             engine: state,
@@ -127,19 +132,19 @@ impl Member {
             memory_bytes: info.map_or(0, |info| info.memory_bytes),
             primary_lost: self.lost_since.is_some(),
             primary_lost_ms: self.lost_since.map_or(0, millis),
-            primary_dead: self.vigil.primary_dead,
+            primary_dead: self.death_watch.primary_dead,
             uncovered: self.uncovered,
             is_whole: self.engine.as_ref().is_some_and(|engine| engine.is_whole),
             has_epoch: self.engine.as_ref().map_or(0, |engine| engine.has_epoch),
             detail,
         };
-        let urgent = self.told.as_ref().is_none_or(|told| {
-            told.engine != report.engine
-                || told.link.map(|l| l.up) != report.link.map(|l| l.up)
-                || told.started != report.started
-                || told.primary_lost != report.primary_lost
-                || told.primary_dead != report.primary_dead
-                || told.uncovered != report.uncovered
+        let urgent = self.last_report.as_ref().is_none_or(|reported| {
+            reported.engine != report.engine
+                || reported.link.map(|l| l.up) != report.link.map(|l| l.up)
+                || reported.started != report.started
+                || reported.primary_lost != report.primary_lost
+                || reported.primary_dead != report.primary_dead
+                || reported.uncovered != report.uncovered
         });
         let key = MemberReport::key(&self.id.resource_id, self.id.shard, self.id.member);
         let bytes = serde_json::to_vec(&report).expect("reports are plain data");
@@ -147,6 +152,6 @@ impl Member {
         if urgent {
             self.host.lease.renew_now();
         }
-        self.told = Some(report);
+        self.last_report = Some(report);
     }
 }

@@ -25,7 +25,7 @@ impl AgentHost {
         shard: &Shard,
         primary: SocketAddr,
     ) -> Result<Survey, StepError> {
-        let asked: Vec<_> = shard
+        let request: Vec<_> = shard
             .members
             .iter()
             .filter_map(|(number, member)| {
@@ -37,7 +37,7 @@ impl AgentHost {
                 })
             })
             .collect();
-        let answers = try_join_all(asked).await?;
+        let answers = try_join_all(request).await?;
         let witnesses = witnesses(shard);
         let states: Vec<_> = answers
             .iter()

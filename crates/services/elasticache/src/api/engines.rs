@@ -128,7 +128,7 @@ impl Engines {
         &self,
         context: &Context<'_>,
         engine: Engine,
-        asked: Option<&str>,
+        requested: Option<&str>,
     ) -> Result<String> {
         if self.zones_reported.is_empty() {
             let region = context.region.name.clone();
@@ -142,44 +142,46 @@ impl Engines {
                 package(engine)
             )));
         }
-        let begins = |version: &&&str| asked.is_none_or(|asked| begins_with(version, asked));
-        let stands = |version: &&&str| asked.is_some_and(|a| stands_for(engine, version, a));
+        let begins =
+            |version: &&&str| requested.is_none_or(|requested| begins_with(version, requested));
+        let stands = |version: &&&str| requested.is_some_and(|a| stands_for(engine, version, a));
         let mut versions = offered.iter();
         let found = versions
             .find(begins)
             .or_else(|| offered.iter().find(stands));
-        found.copied().or_else(|| self.substitute(engine, asked?)).map(str::to_owned).ok_or_else(|| {
+        found.copied().or_else(|| self.substitute(engine, requested?)).map(str::to_owned).ok_or_else(|| {
             ElastiCacheError::InvalidCombination(format!(
                 "Cannot find version {} for {engine}. Hosts of this region have: {}. Add others with `quorate engine add`.",
-                asked.unwrap_or_default(),
+                requested.unwrap_or_default(),
                 offered.join(", ")
             ))
         })
     }
 
     /// The installed version that substitutes for a missing one, if the region allows that: the next higher, or else the highest.
-    fn substitute(&self, engine: Engine, asked: &str) -> Option<&str> {
-        let is_meant = |version| begins_with(version, asked) || stands_for(engine, version, asked);
+    fn substitute(&self, engine: Engine, requested: &str) -> Option<&str> {
+        let is_meant =
+            |version| begins_with(version, requested) || stands_for(engine, version, requested);
         if !self.takes_nearest || self.versions(engine).any(is_meant) {
             return None;
         }
-        let asked = version_key(&aws_version(engine, asked)?);
+        let requested = version_key(&aws_version(engine, requested)?);
         self.versions(engine)
-            .filter(|version| version_key(version) > asked)
+            .filter(|version| version_key(version) > requested)
             .last()
             .or(self.versions(engine).next())
     }
 
     /// The version to report to users, if a different installed version stands in for the requested one.
-    pub(crate) fn told(
+    pub(crate) fn reported_version(
         &self,
         engine: Engine,
         resolved: &str,
-        asked: Option<&str>,
+        requested: Option<&str>,
     ) -> Option<String> {
-        match self.substitute(engine, asked?) {
-            Some(_) => aws_version(engine, asked?),
-            None => version_asked(engine, resolved, asked),
+        match self.substitute(engine, requested?) {
+            Some(_) => aws_version(engine, requested?),
+            None => version_asked(engine, resolved, requested),
         }
     }
 
@@ -284,13 +286,13 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         let family = family_of(*engine, version).unwrap_or_default();
         let wanted = params
             .text("Engine")
-            .is_none_or(|asked| asked.eq_ignore_ascii_case(engine.as_str()))
-            && params.text("EngineVersion").is_none_or(|asked| {
-                begins_with(version, asked) || stands_for(*engine, version, asked)
+            .is_none_or(|requested| requested.eq_ignore_ascii_case(engine.as_str()))
+            && params.text("EngineVersion").is_none_or(|requested| {
+                begins_with(version, requested) || stands_for(*engine, version, requested)
             })
             && params
                 .text("CacheParameterGroupFamily")
-                .is_none_or(|asked| asked == family);
+                .is_none_or(|requested| requested == family);
         let newest = rows.iter().all(|(of, ..)| of != engine);
         if wanted && (newest || !default_only) {
             rows.push((*engine, version.clone(), family));
@@ -317,9 +319,9 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 }
 
 /// Whether a version is the one asked for: in full, by its first numbers, or as in `6.x`.
-fn begins_with(version: &str, asked: &str) -> bool {
-    let asked = asked.strip_suffix(".x").unwrap_or(asked);
-    let rest = version.strip_prefix(asked);
+fn begins_with(version: &str, requested: &str) -> bool {
+    let requested = requested.strip_suffix(".x").unwrap_or(requested);
+    let rest = version.strip_prefix(requested);
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 

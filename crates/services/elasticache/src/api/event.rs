@@ -28,7 +28,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let page = PageRequest::read(params)?;
     let period = read_period(params, UnixMillis::now())?;
     let source_type = params.text("SourceType");
-    if let Some(unknown) = source_type.filter(|asked| !SOURCE_TYPES.contains(asked)) {
+    if let Some(unknown) = source_type.filter(|requested| !SOURCE_TYPES.contains(requested)) {
         return invalid(format!(
             "Invalid source type: {unknown}. Valid values are: {}.",
             SOURCE_TYPES.join(", ")
@@ -38,10 +38,10 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let mut events: Vec<Stored<Event>> = context.list().await?;
     events.retain(|Stored { record: event, .. }| {
         period.contains(&event.at)
-            && source_type.is_none_or(|asked| asked == word(event.source))
+            && source_type.is_none_or(|requested| requested == word(event.source))
             && source_id
                 .as_ref()
-                .is_none_or(|asked| *asked == event.source_id)
+                .is_none_or(|requested| *requested == event.source_id)
     });
     let page = page.cut(events, |event| event.id.clone());
     Ok(page.into_result("Events", |Stored { record: event, .. }| {

@@ -167,7 +167,7 @@ pub(crate) async fn describe_parameters(context: &Context<'_>) -> Reply {
     let name = context.params.required("CacheParameterGroupName")?;
     let group = find(context, name).await?;
     let mut rows = values(&group);
-    rows.retain(|(_, _, of)| source.is_none_or(|asked| asked == *of));
+    rows.retain(|(_, _, of)| source.is_none_or(|requested| requested == *of));
     let page = page.cut(rows, |(parameter, ..)| parameter.name.to_owned());
     Ok(
         page.into_result("Parameters", |(parameter, value, source)| {

@@ -26,15 +26,15 @@ impl QueryApi for ElastiCacheApi {
         &region.name
     }
 
-    async fn perform(asked: QueryCall<'_, ElastiCacheRegion>) -> Reply {
-        dispatch(asked.action, &context(asked)).await
+    async fn perform(request: QueryCall<'_, ElastiCacheRegion>) -> Reply {
+        dispatch(request.action, &context(request)).await
     }
 
     async fn needs(
-        asked: QueryCall<'_, ElastiCacheRegion>,
+        request: QueryCall<'_, ElastiCacheRegion>,
         depth: Depth,
     ) -> Result<Vec<Need>, ElastiCacheError> {
-        permissions::needs(&context(asked), depth).await
+        permissions::needs(&context(request), depth).await
     }
 
     fn wire(error: &ElastiCacheError) -> (StatusCode, &'static str) {
@@ -42,12 +42,12 @@ impl QueryApi for ElastiCacheApi {
     }
 }
 
-fn context(asked: QueryCall<'_, ElastiCacheRegion>) -> Context<'_> {
+fn context(request: QueryCall<'_, ElastiCacheRegion>) -> Context<'_> {
     Context {
-        region: asked.region,
-        account: asked.account,
-        called: asked.host,
-        action: asked.action,
-        params: asked.params,
+        region: request.region,
+        account: request.account,
+        called: request.host,
+        action: request.action,
+        params: request.params,
     }
 }

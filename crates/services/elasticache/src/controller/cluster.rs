@@ -100,7 +100,7 @@ fn plan_removal_of_shards(world: &World, stored: &Stored<Cache>) -> Option<Plan>
     if leaving.is_empty() || busy {
         return None;
     }
-    let mut told = false;
+    let mut is_reported = false;
     for number in &leaving {
         let Some(shard) = shards.get_mut(number) else {
             continue;
@@ -109,9 +109,9 @@ fn plan_removal_of_shards(world: &World, stored: &Stored<Cache>) -> Option<Plan>
             return None;
         }
         let members: Vec<MemberNumber> = shard.members.keys().copied().collect();
-        told |= shard.dismiss(members, world.now);
+        is_reported |= shard.dismiss(members, world.now);
     }
-    if told {
+    if is_reported {
         return Some(change(world, stored, &record, &[], "shards leave"));
     }
     let gone = |number: &ShardNumber| {

@@ -13,7 +13,7 @@ use crate::controller::succession::plan_succession;
 use crate::controller::world::World;
 use crate::decide::placement::decide_placement;
 use crate::decide::status::decide_status;
-use crate::events::tell;
+use crate::events::add_event;
 use crate::model::{Cache, Desired, MemberNumber, Shard, ShardNumber};
 /// The first change that is due to a cache, if any is.
 pub(crate) fn plan_cache(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
@@ -61,13 +61,13 @@ pub(crate) fn change(
     world: &World,
     stored: &Stored<Cache>,
     record: &Cache,
-    told: &[&str],
+    events: &[&str],
     what: &str,
 ) -> Plan {
     let txn = Txn::new().replace(stored, record);
-    let event = |txn, message: &&str| tell(txn, world.now, &stored.id, record, message);
+    let event = |txn, message: &&str| add_event(txn, world.now, &stored.id, record, message);
     Plan {
-        txn: told.iter().fold(txn, event),
+        txn: events.iter().fold(txn, event),
         what: format!("{}: {what}", stored.id),
     }
 }
@@ -108,8 +108,8 @@ fn plan_place(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
             };
             let leads = shard.primary == Some(member_number);
             let others: &[ZoneName] = if leads { &leading } else { &[] };
-            let asked = member.zone_asked.as_ref();
-            let Some(node) = decide_placement(&places, asked, &beside, others) else {
+            let requested = member.zone_asked.as_ref();
+            let Some(node) = decide_placement(&places, requested, &beside, others) else {
                 continue;
             };
             if leads {
@@ -146,12 +146,12 @@ fn plan_status(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let mut record = stored.record.clone();
     record.status = next.to;
     record.status_detail = None;
-    let told: Vec<&str> = next.message.into_iter().collect();
+    let reported: Vec<&str> = next.message.into_iter().collect();
     Some(change(
         world,
         stored,
         &record,
-        &told,
+        &reported,
         &format!("status {:?}", next.to),
     ))
 }
@@ -181,7 +181,7 @@ fn plan_removal(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
         .filter(|id| is_endpoint_of(id, &stored.id));
     let txn = own.fold(txn, |txn, id| txn.discard::<Endpoint>(id));
     Some(Plan {
-        txn: tell(txn, world.now, &stored.id, cache, "Deleted"),
+        txn: add_event(txn, world.now, &stored.id, cache, "Deleted"),
         what: format!("{}: removed", stored.id),
     })
 }

@@ -6,7 +6,7 @@ use crate::controller::plan::{change, shard_name, zones_beside};
 use crate::controller::world::World;
 use crate::decide::placement::decide_placement;
 use crate::decide::status::unsettled;
-use crate::decide::successor::decide_heir;
+use crate::decide::successor::decide_replacement_primary;
 use crate::model::{Cache, CacheKind, Member, MemberNumber, MemberState, Order, Shard, Status};
 
 /// How long the host of a serverless Memcached may be down before the cache moves to another. It is short: the cache has only one
@@ -90,21 +90,21 @@ pub(crate) fn plan_departure(world: &World, stored: &Stored<Cache>) -> Option<Pl
         return None;
     }
     let mut shards = cache.topology.shards.iter();
-    let (number, heir) = shards.find_map(|(number, shard)| {
+    let (number, successor) = shards.find_map(|(number, shard)| {
         shard
             .primary_member()
             .filter(|primary| is_leaving(world, primary))?;
         let mut reports = world.reports(cache, *number);
         reports.retain(|member, _| !is_leaving(world, &shard.members[member]));
-        let heir = decide_heir(shard, &reports)?;
-        shard.coordinated.is_none().then_some((*number, heir))
+        let successor = decide_replacement_primary(shard, &reports)?;
+        shard.coordinated.is_none().then_some((*number, successor))
     })?;
     let mut record = cache.clone();
-    record.orders.push(Order::MakePrimary(number, heir));
+    record.orders.push(Order::MakePrimary(number, successor));
     let what = format!(
         "{}: {:03} becomes primary, because the primary's node is leaving",
         shard_name(number),
-        heir.0
+        successor.0
     );
     Some(change(world, stored, &record, &[], &what))
 }

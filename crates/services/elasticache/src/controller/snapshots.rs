@@ -8,7 +8,7 @@ use crate::controller::plan::change;
 use crate::controller::world::World;
 use crate::decide::daily::{chosen_for_snapshots, decide_daily};
 use crate::decide::snapshot::{Taking, decide_taking};
-use crate::events::tell;
+use crate::events::add_event;
 use crate::model::{
     Cache, CacheKind, Desired, MemberNumber, MemberState, Order, ShardNumber, Snapshot,
     SnapshotSource, SnapshotStatus, Status,
@@ -19,7 +19,7 @@ pub(crate) fn plan_snapshot(
     world: &World,
     stored: &Stored<Cache>,
     name: &str,
-    asked: Option<(ShardNumber, MemberNumber)>,
+    requested: Option<(ShardNumber, MemberNumber)>,
 ) -> Option<Plan> {
     let found = world.snapshots.get(name);
     let own = |s: &&Stored<Snapshot>| {
@@ -34,7 +34,7 @@ pub(crate) fn plan_snapshot(
     let cache = &stored.record;
     let sights = world.sights(cache);
     let mut next = snapshot.record.clone();
-    match decide_taking(cache, &snapshot.record, asked, &sights, world.now) {
+    match decide_taking(cache, &snapshot.record, requested, &sights, world.now) {
         Taking::Wait => None,
         Taking::Note(shard, taker) => {
             let what = format!("{}: snapshot {name}: {taker:?}", stored.id);
@@ -84,7 +84,7 @@ fn end(
     let record = ended(&stored.record, next.status == SnapshotStatus::Available);
     let txn = Txn::new().replace(stored, &record).replace(snapshot, &next);
     Plan {
-        txn: tell(txn, world.now, &stored.id, &record, message),
+        txn: add_event(txn, world.now, &stored.id, &record, message),
         what: format!("{}: {message}", stored.id),
     }
 }

@@ -4,7 +4,7 @@ use quorate_control::{Plan, Stored};
 
 use crate::controller::plan::{change, shard_name};
 use crate::controller::world::World;
-use crate::decide::successor::{decide_heir, decide_successor};
+use crate::decide::successor::{decide_replacement_primary, decide_successor};
 use crate::events;
 use crate::model::{Cache, Desired, Order, ShardNumber};
 
@@ -30,11 +30,11 @@ pub(crate) fn plan_succession(world: &World, stored: &Stored<Cache>) -> Option<P
     let shard = record.topology.shards.get_mut(&number)?;
     // Promote the most advanced replica first, so that no write is lost. If a user asked for another primary, queue a switchover to
     // that one.
-    let asked = shard.succeed(new).filter(|asked| !asked.is_test);
-    if let Some(asked) = asked.filter(|asked| asked.to != new) {
+    let requested = shard.succeed(new).filter(|requested| !requested.is_test);
+    if let Some(requested) = requested.filter(|requested| requested.to != new) {
         record
             .orders
-            .insert(0, Order::MakePrimary(number, asked.to));
+            .insert(0, Order::MakePrimary(number, requested.to));
     }
     let message = events::failover(&stored.id, cache, number, old, new);
     let what = format!("{}: {:03} succeeds {:03}", shard_name(number), new.0, old.0);
@@ -54,8 +54,8 @@ pub(crate) fn plan_test_failover(
     let mut record = stored.record.clone();
     record.orders.remove(0);
     let shard = record.topology.shards.get_mut(&number)?;
-    let heir = decide_heir(shard, &world.reports(&stored.record, number));
-    let Some(to) = heir else {
+    let successor = decide_replacement_primary(shard, &world.reports(&stored.record, number));
+    let Some(to) = successor else {
         let message =
             "Test failover could not be carried out: no replica has caught up with the primary";
         return Some(change(world, stored, &record, &[message], message));

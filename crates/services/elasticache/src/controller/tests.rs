@@ -40,7 +40,7 @@ async fn a_new_group_is_placed_over_zones_and_available_once_it_runs() {
         .members
         .values_mut()
     {
-        *member = Member::asked(member.endpoint, None, UnixMillis(0));
+        *member = Member::requested(member.endpoint, None, UnixMillis(0));
     }
     let region = Region::new(&cache).await;
     region.settle().await;
@@ -203,7 +203,7 @@ async fn fewer_replicas_keep_the_primary_and_memcached_nodes_come_and_go() {
     region.settle().await;
     region
         .change(|cache| {
-            let added = Member::asked(7200.into(), None, UnixMillis(0));
+            let added = Member::requested(7200.into(), None, UnixMillis(0));
             let mut nodes = crate::model::PendingNodes::default();
             nodes.add.insert(MemberNumber(3), added);
             nodes.remove.push(MemberNumber(1));
@@ -281,10 +281,10 @@ async fn a_test_failover_is_a_hand_over_or_a_restart_while_a_sentinel_is_away() 
     let restarted = region.cache().await.record;
     assert!(restarted.topology.shards[&SHARD].coordinated.is_none());
     assert_eq!(members(&restarted)[&MemberNumber(1)].restarts, 1);
-    let told = region.catalog.view().list::<Event>().unwrap();
+    let events = region.catalog.view().list::<Event>().unwrap();
     let called = "Test Failover API called for node group 0001";
     assert_eq!(
-        told.iter().filter(|e| e.record.message == called).count(),
+        events.iter().filter(|e| e.record.message == called).count(),
         2
     );
 }
@@ -296,7 +296,7 @@ async fn primaries_of_a_cluster_are_spread_over_zones() {
     cache.status = Status::Creating;
     let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
     for member in shard.members.values_mut() {
-        *member = Member::asked(member.endpoint, None, UnixMillis(0));
+        *member = Member::requested(member.endpoint, None, UnixMillis(0));
     }
     let shard = shard.clone();
     for number in 2..=6 {

@@ -12,7 +12,7 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Replica, Stored, Txn, key_of};
 
 use crate::decide::daily::{Upkeep, decide_upkeep, is_last_backup};
-use crate::events::tell_of_snapshot;
+use crate::events::add_snapshot_event;
 use crate::model::{Cache, Snapshot, SnapshotStatus};
 
 const POLL_EVERY: Duration = Duration::from_secs(5);
@@ -124,7 +124,7 @@ impl Maintenance {
             Upkeep::Export => {
                 let message = self.export(snapshot).await;
                 next.export_to = None;
-                tell_of_snapshot(
+                add_snapshot_event(
                     Txn::new().replace(snapshot, &next),
                     UnixMillis::now(),
                     &next,
@@ -231,7 +231,7 @@ impl Maintenance {
         next.status = SnapshotStatus::Failed;
         let message = format!("The copy to snapshot '{}' failed: {error}", snapshot.id);
         let txn = Txn::new().replace(snapshot, &next);
-        let txn = tell_of_snapshot(txn, UnixMillis::now(), &next, &message);
+        let txn = add_snapshot_event(txn, UnixMillis::now(), &next, &message);
         match self.replica.commit_in_term(term, txn).await {
             Ok(_) | Err(CatalogError::Conflict { .. }) => Ok(()),
             Err(e) => Err(e),

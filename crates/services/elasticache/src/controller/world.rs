@@ -7,7 +7,7 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{CatalogError, Endpoint, Mirror, Roster, Stored, View};
 
 use crate::controller::ControllerConfig;
-use crate::decide::endpoints::{Sight, Sights};
+use crate::decide::endpoints::{ObservedState, Sights};
 use crate::decide::placement::NodeFacts;
 use crate::decide::successor::Reports;
 use crate::model::{
@@ -116,7 +116,7 @@ impl World {
     /// Whether every node that has Sentinels is alive.
     pub(crate) fn all_sentinels_answer(&self) -> bool {
         let alive = self.roster.alive();
-        let answers = |keeper: &String| alive.iter().any(|node| node.as_str() == keeper);
+        let answers = |holder: &String| alive.iter().any(|node| node.as_str() == holder);
         self.sentinels.iter().all(answers)
     }
 
@@ -131,9 +131,9 @@ impl World {
                 };
                 let report = self.report(cache, at.0, at.1, member);
                 let sight = match report {
-                    _ if !self.roster.is_alive(node) => Sight::Away,
-                    Some(report) => Sight::of(&report),
-                    None => Sight::Down,
+                    _ if !self.roster.is_alive(node) => ObservedState::Away,
+                    Some(report) => ObservedState::of(&report),
+                    None => ObservedState::Down,
                 };
                 sights.insert(at, sight);
             }

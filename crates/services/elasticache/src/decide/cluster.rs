@@ -208,7 +208,7 @@ impl<'a> Picture<'a> {
     }
 
     /// Whether the catalog record designates this member as the next primary, by takeover or by switchover.
-    fn is_asked(&self) -> bool {
+    fn is_designated(&self) -> bool {
         let coordinated = self.shard.coordinated.as_ref().map(|c| c.to);
         self.shard.takeover == Some(self.me()) || coordinated == Some(self.me())
     }
@@ -226,7 +226,7 @@ impl<'a> Picture<'a> {
     }
 
     fn elected(&self) -> Option<ClusterStep> {
-        let rightful = !self.own.slots.is_empty() || self.is_asked();
+        let rightful = !self.own.slots.is_empty() || self.is_designated();
         let news = self.own.config_epoch > self.shard.elected;
         (self.own.leads && !self.is_primary() && rightful && news)
             .then_some(ClusterStep::Elected(self.own.config_epoch))

@@ -18,7 +18,7 @@ use crate::model::{
 
 /// The observed state of a cache node's server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Sight {
+pub enum ObservedState {
     /// The cache node's host has stopped renewing its lease with the catalog's leader, and counts as down.
     Away,
     /// The cache node's host is up, but its server does not answer.
@@ -33,16 +33,16 @@ pub enum Sight {
 }
 
 /// The observed states of a cache's members. A missing member's state is unknown, and earlier decisions about it stay.
-pub type Sights = BTreeMap<(ShardNumber, MemberNumber), Sight>;
+pub type Sights = BTreeMap<(ShardNumber, MemberNumber), ObservedState>;
 
-impl Sight {
+impl ObservedState {
     /// The state that a member's report indicates.
     #[must_use]
-    pub fn of(report: &MemberReport) -> Sight {
+    pub fn of(report: &MemberReport) -> ObservedState {
         match report.engine {
-            EngineState::Down | EngineState::Starting => Sight::Down,
-            EngineState::Leading => Sight::Leads,
-            EngineState::Following => Sight::Follows {
+            EngineState::Down | EngineState::Starting => ObservedState::Down,
+            EngineState::Leading => ObservedState::Leads,
+            EngineState::Following => ObservedState::Follows {
                 linked: report.link.is_some_and(|link| link.up && !link.copying),
             },
         }
@@ -215,7 +215,7 @@ fn chosen(
     sights: &Sights,
     present: Option<&Endpoint>,
     primaries_too: bool,
-    fits: impl Fn(Sight) -> bool,
+    fits: impl Fn(ObservedState) -> bool,
 ) -> Vec<SocketAddr> {
     let was_target = |address| present.is_some_and(|e| e.targets.contains(&address));
     let mut targets = Vec::new();
@@ -236,14 +236,14 @@ fn chosen(
 
 fn answering(cache: &Cache, sights: &Sights, present: Option<&Endpoint>) -> Vec<SocketAddr> {
     chosen(cache, sights, present, true, |sight| {
-        matches!(sight, Sight::Leads | Sight::Follows { .. })
+        matches!(sight, ObservedState::Leads | ObservedState::Follows { .. })
     })
 }
 
 /// The reader endpoint's targets: the replicas whose link is up, or the primary if there are none.
 fn readers(cache: &Cache, sights: &Sights, present: Option<&Endpoint>) -> Vec<SocketAddr> {
     let mut targets = chosen(cache, sights, present, false, |sight| {
-        sight == Sight::Follows { linked: true }
+        sight == ObservedState::Follows { linked: true }
     });
     if targets.is_empty() {
         targets.extend(writer(cache));
@@ -267,9 +267,9 @@ fn configuration(
         .filter(|member| member.address.is_some() && member.state != MemberState::Leaving)
         .map(|member| member.endpoint.on(gateway))
         .collect();
-    let told = present.and_then(|endpoint| endpoint.cluster.as_ref());
-    let version = told.map_or(0, |told| told.version);
-    let same = told.is_some_and(|told| told.nodes == nodes);
+    let reported = present.and_then(|endpoint| endpoint.cluster.as_ref());
+    let version = reported.map_or(0, |reported| reported.version);
+    let same = reported.is_some_and(|reported| reported.nodes == nodes);
     ClusterConfiguration {
         version: if same { version } else { version + 1 }.max(cache.configuration_version),
         nodes,
@@ -284,13 +284,14 @@ mod tests {
     const GATEWAY: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
     const SHARD: ShardNumber = ShardNumber(1);
 
-    fn sights(of: &[(u16, Sight)]) -> Sights {
-        let entry = |(number, sight): &(u16, Sight)| ((SHARD, MemberNumber(*number)), *sight);
+    fn sights(of: &[(u16, ObservedState)]) -> Sights {
+        let entry =
+            |(number, sight): &(u16, ObservedState)| ((SHARD, MemberNumber(*number)), *sight);
         of.iter().map(entry).collect()
     }
 
-    fn linked(linked: bool) -> Sight {
-        Sight::Follows { linked }
+    fn linked(linked: bool) -> ObservedState {
+        ObservedState::Follows { linked }
     }
 
     fn decide(cache: &Cache, sights: &Sights) -> BTreeMap<String, Endpoint> {
@@ -303,8 +304,11 @@ mod tests {
         let table = [
             (vec![(2, linked(true)), (3, linked(true))], vec![2, 3]),
             (vec![(2, linked(false)), (3, linked(true))], vec![3]),
-            (vec![(2, Sight::Away), (3, Sight::Down)], vec![1]),
-            (vec![(2, Sight::Leads), (3, linked(false))], vec![1]),
+            (
+                vec![(2, ObservedState::Away), (3, ObservedState::Down)],
+                vec![1],
+            ),
+            (vec![(2, ObservedState::Leads), (3, linked(false))], vec![1]),
             (vec![], vec![1]),
         ];
         for (seen, wanted) in table {
@@ -320,12 +324,12 @@ mod tests {
         let cache = cache(3);
         let seen = sights(&[(2, linked(true)), (3, linked(true))]);
         let present = decide(&cache, &seen);
-        let after = |seen: &[(u16, Sight)]| {
+        let after = |seen: &[(u16, ObservedState)]| {
             let wanted = decide_endpoints("c", &cache, &sights(seen), &present, GATEWAY);
             wanted["elasticache:c:reader"].targets.clone()
         };
         assert_eq!(after(&[]), [at(2), at(3)]);
-        assert_eq!(after(&[(2, Sight::Away)]), [at(3)]);
+        assert_eq!(after(&[(2, ObservedState::Away)]), [at(3)]);
     }
 
     #[test]
@@ -335,7 +339,7 @@ mod tests {
         let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
         shard.primary = Some(MemberNumber(2));
         shard.epoch = shard.epoch.next();
-        let seen = sights(&[(1, Sight::Away)]);
+        let seen = sights(&[(1, ObservedState::Away)]);
         let after = decide_endpoints("c", &cache, &seen, &before, GATEWAY);
         assert_eq!(before["elasticache:c"].targets, [at(1)]);
         assert_eq!(after["elasticache:c"].targets, [at(2)]);
@@ -377,24 +381,36 @@ mod tests {
     #[test]
     fn the_loss_of_a_memcached_node_moves_no_keys_and_a_change_of_nodes_raises_the_version() {
         let mut cache = memcached(3);
-        let all = sights(&[(1, Sight::Leads), (2, Sight::Leads), (3, Sight::Leads)]);
+        let all = sights(&[
+            (1, ObservedState::Leads),
+            (2, ObservedState::Leads),
+            (3, ObservedState::Leads),
+        ]);
         let first = decide(&cache, &all);
-        let told = first["elasticache:c"].cluster.clone().unwrap();
-        assert_eq!((told.version, told.nodes.len()), (1, 3));
+        let reported = first["elasticache:c"].cluster.clone().unwrap();
+        assert_eq!((reported.version, reported.nodes.len()), (1, 3));
         let node = &first["elasticache:c/0001/002"];
-        assert_eq!(node.cluster.as_ref(), Some(&told), "any node may be asked");
+        assert_eq!(
+            node.cluster.as_ref(),
+            Some(&reported),
+            "any node may be asked"
+        );
         assert_eq!(node.protocol, EndpointProtocol::Memcached);
         assert_eq!(first["elasticache:c"].protocol, EndpointProtocol::Memcached);
 
-        let lost = sights(&[(1, Sight::Leads), (2, Sight::Away), (3, Sight::Leads)]);
+        let lost = sights(&[
+            (1, ObservedState::Leads),
+            (2, ObservedState::Away),
+            (3, ObservedState::Leads),
+        ]);
         let second = decide_endpoints("c", &cache, &lost, &first, GATEWAY);
         assert_eq!(second["elasticache:c"].targets, [at(1), at(3)]);
-        assert_eq!(second["elasticache:c"].cluster, Some(told));
+        assert_eq!(second["elasticache:c"].cluster, Some(reported));
 
         let members = &mut cache.topology.shards.get_mut(&SHARD).unwrap().members;
         members.get_mut(&MemberNumber(2)).unwrap().state = MemberState::Leaving;
         let third = decide_endpoints("c", &cache, &lost, &second, GATEWAY);
-        let told = third["elasticache:c"].cluster.clone().unwrap();
-        assert_eq!((told.version, told.nodes.len()), (2, 2));
+        let reported = third["elasticache:c"].cluster.clone().unwrap();
+        assert_eq!((reported.version, reported.nodes.len()), (2, 2));
     }
 }

@@ -26,7 +26,7 @@ pub(crate) fn cache(members: u16) -> Cache {
     };
     for number in 1..=members {
         let zone = ["us-east-1a-1", "us-east-1b-1", "us-east-1c-1"][usize::from(number - 1) % 3];
-        let mut member = Member::asked((7100 + number).into(), None, UnixMillis(0));
+        let mut member = Member::requested((7100 + number).into(), None, UnixMillis(0));
         member.node = Some(zone.parse().unwrap());
         member.state = MemberState::Running;
         member.address = Some(at(number));

@@ -87,9 +87,9 @@ mod tests {
     #[test]
     fn the_zone_asked_for_is_taken_while_it_lives() {
         let mut nodes = nodes();
-        let asked = Some(&zone('c')).cloned();
+        let requested = Some(&zone('c')).cloned();
         let beside = [zone('c'), zone('c')];
-        let place = |nodes: &[NodeFacts]| decide_placement(nodes, asked.as_ref(), &beside, &[]);
+        let place = |nodes: &[NodeFacts]| decide_placement(nodes, requested.as_ref(), &beside, &[]);
         assert_eq!(place(&nodes), Some(zone('c').node(1)));
         nodes[2].alive = false;
         assert_eq!(place(&nodes), Some(zone('a').node(1)));

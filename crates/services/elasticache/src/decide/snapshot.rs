@@ -6,7 +6,7 @@
 
 use quorate_base::UnixMillis;
 
-use crate::decide::endpoints::{Sight, Sights};
+use crate::decide::endpoints::{ObservedState, Sights};
 use crate::model::{Cache, MemberNumber, Shard, ShardNumber, Snapshot, Taker};
 
 /// The most attempts at one shard's snapshot.
@@ -29,12 +29,12 @@ pub enum Taking {
     Fail(String),
 }
 
-/// Decides the next step of a snapshot in progress; `asked` is the cache node that the user's request names.
+/// Decides the next step of a snapshot in progress; `requested` is the cache node that the user's request names.
 #[must_use]
 pub fn decide_taking(
     cache: &Cache,
     snapshot: &Snapshot,
-    asked: Option<(ShardNumber, MemberNumber)>,
+    requested: Option<(ShardNumber, MemberNumber)>,
     sights: &Sights,
     now: UnixMillis,
 ) -> Taking {
@@ -54,14 +54,14 @@ pub fn decide_taking(
         if let Some(taker) = taker
             && let Some(member) = taker.member
         {
-            if !shard.members.contains_key(&member) || sight(member) == Some(Sight::Away) {
+            if !shard.members.contains_key(&member) || sight(member) == Some(ObservedState::Away) {
                 let failure = format!("the node of member {:03} does not answer", member.0);
                 return Taking::Note(*number, taker.failed(failure, now));
             }
             continue;
         }
-        let asked = asked.filter(|(shard, _)| shard == number);
-        let member = pick_member(shard, asked.map(|(_, member)| member), taker, sight);
+        let requested = requested.filter(|(shard, _)| shard == number);
+        let member = pick_member(shard, requested.map(|(_, member)| member), taker, sight);
         let member = member.filter(|_| !moves);
         match decide_attempt(snapshot, taker, member, now) {
             Ok(None) => {}
@@ -109,14 +109,14 @@ fn decide_attempt(
 /// the primary. AWS advises replicas, as a save costs memory and time.
 fn pick_member(
     shard: &Shard,
-    asked: Option<MemberNumber>,
+    requested: Option<MemberNumber>,
     taker: Option<&Taker>,
-    sight: impl Fn(MemberNumber) -> Option<Sight>,
+    sight: impl Fn(MemberNumber) -> Option<ObservedState>,
 ) -> Option<MemberNumber> {
-    let linked = |member| sight(member) == Some(Sight::Follows { linked: true });
-    let leads = |member| sight(member) == Some(Sight::Leads);
-    if let Some(asked) = asked {
-        return Some(asked).filter(|member| linked(*member) || leads(*member));
+    let linked = |member| sight(member) == Some(ObservedState::Follows { linked: true });
+    let leads = |member| sight(member) == Some(ObservedState::Leads);
+    if let Some(requested) = requested {
+        return Some(requested).filter(|member| linked(*member) || leads(*member));
     }
     let replicas = shard.replicas().map(|(number, _)| number);
     let replicas: Vec<MemberNumber> = replicas.filter(|number| linked(*number)).collect();
@@ -180,14 +180,14 @@ mod tests {
     const SHARD: ShardNumber = ShardNumber(1);
     const NOW: UnixMillis = UnixMillis(10_000_000);
 
-    fn sights(cache: &Cache, but: &[(u16, Sight)]) -> Sights {
+    fn sights(cache: &Cache, but: &[(u16, ObservedState)]) -> Sights {
         let members = cache.topology.shards[&SHARD].members.keys();
         members
             .map(|member| {
                 let changed = but.iter().find(|(number, _)| *number == member.0);
                 let sight = match member.0 {
-                    1 => Sight::Leads,
-                    _ => Sight::Follows { linked: true },
+                    1 => ObservedState::Leads,
+                    _ => ObservedState::Follows { linked: true },
                 };
                 ((SHARD, *member), changed.map_or(sight, |(_, sight)| *sight))
             })
@@ -206,16 +206,16 @@ mod tests {
     fn decide(
         members: u16,
         taker: Option<Taker>,
-        asked: Option<u16>,
-        but: &[(u16, Sight)],
+        requested: Option<u16>,
+        but: &[(u16, ObservedState)],
         now: UnixMillis,
     ) -> Taking {
         let cache = fixture::cache(members);
         let mut snapshot = fixture::snapshot(&cache);
         snapshot.created_at = NOW;
         snapshot.takers = taker.map(|taker| (SHARD, taker)).into_iter().collect();
-        let asked = asked.map(|member| (SHARD, MemberNumber(member)));
-        decide_taking(&cache, &snapshot, asked, &sights(&cache, but), now)
+        let requested = requested.map(|member| (SHARD, MemberNumber(member)));
+        decide_taking(&cache, &snapshot, requested, &sights(&cache, but), now)
     }
 
     fn chosen(taking: &Taking) -> Option<(u16, u32)> {
@@ -227,33 +227,33 @@ mod tests {
 
     #[test]
     fn a_replica_that_is_linked_takes_it_and_the_primary_where_there_is_none() {
-        let unlinked = Sight::Follows { linked: false };
-        for (members, asked, but, wanted) in [
+        let unlinked = ObservedState::Follows { linked: false };
+        for (members, requested, but, wanted) in [
             (3, None, vec![], Some((2, 1))),
             (3, None, vec![(2, unlinked)], Some((3, 1))),
             (
                 3,
                 None,
-                vec![(2, Sight::Down), (3, Sight::Away)],
+                vec![(2, ObservedState::Down), (3, ObservedState::Away)],
                 Some((1, 1)),
             ),
             (1, None, vec![], Some((1, 1))),
-            (1, None, vec![(1, Sight::Down)], None),
+            (1, None, vec![(1, ObservedState::Down)], None),
             (3, Some(3), vec![], Some((3, 1))),
             (3, Some(1), vec![], Some((1, 1))),
             (3, Some(3), vec![(3, unlinked)], None),
         ] {
-            let taking = decide(members, None, asked, &but, NOW);
-            assert_eq!(chosen(&taking), wanted, "{members} {asked:?} {but:?}");
+            let taking = decide(members, None, requested, &but, NOW);
+            assert_eq!(chosen(&taking), wanted, "{members} {requested:?} {but:?}");
         }
     }
 
     #[test]
     fn whoever_takes_it_is_let_alone_until_its_node_is_gone() {
-        let at = |but: &[(u16, Sight)]| decide(3, Some(taker(Some(2), 1)), None, but, NOW);
+        let at = |but: &[(u16, ObservedState)]| decide(3, Some(taker(Some(2), 1)), None, but, NOW);
         assert_eq!(at(&[]), Taking::Wait);
-        assert_eq!(at(&[(2, Sight::Down)]), Taking::Wait);
-        let Taking::Note(SHARD, gone) = at(&[(2, Sight::Away)]) else {
+        assert_eq!(at(&[(2, ObservedState::Down)]), Taking::Wait);
+        let Taking::Note(SHARD, gone) = at(&[(2, ObservedState::Away)]) else {
             panic!("it is waited for")
         };
         assert_eq!((gone.member, gone.attempt), (None, 1));
@@ -277,7 +277,7 @@ mod tests {
 
     #[test]
     fn a_member_is_not_waited_for_for_ever() {
-        let away = [(1, Sight::Away)];
+        let away = [(1, ObservedState::Away)];
         assert_eq!(decide(1, None, None, &away, NOW), Taking::Wait);
         let late = UnixMillis(NOW.0 + MEMBER_WAIT_MS + 1);
         let failed = decide(1, None, None, &away, late);

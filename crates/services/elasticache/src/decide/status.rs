@@ -1,6 +1,6 @@
 //! Status transitions of caches, and their events.
 
-use crate::decide::endpoints::{Sight, Sights};
+use crate::decide::endpoints::{ObservedState, Sights};
 use crate::model::{
     Cache, CacheKind, Desired, Member, MemberNumber, MemberState, Shard, ShardNumber, Status,
     Transit, Watched,
@@ -26,8 +26,8 @@ pub fn unsettled(cache: &Cache, sights: &Sights) -> Vec<(ShardNumber, MemberNumb
     for (number, shard) in &cache.topology.shards {
         for (member_number, member) in &shard.members {
             let at = (*number, *member_number);
-            let sight = sights.get(&at).copied().unwrap_or(Sight::Down);
-            let away = sight == Sight::Away && member.node.is_some();
+            let sight = sights.get(&at).copied().unwrap_or(ObservedState::Down);
+            let away = sight == ObservedState::Away && member.node.is_some();
             if !away && !is_settled(cache, shard, *member_number, member, sight) {
                 found.push(at);
             }
@@ -41,13 +41,13 @@ fn is_settled(
     shard: &Shard,
     number: MemberNumber,
     member: &Member,
-    sight: Sight,
+    sight: ObservedState,
 ) -> bool {
     let leads = cache.kind == CacheKind::Memcached || shard.primary == Some(number);
     let role = match sight {
-        Sight::Leads => leads,
-        Sight::Follows { linked } => !leads && linked,
-        Sight::Away | Sight::Down => false,
+        ObservedState::Leads => leads,
+        ObservedState::Follows { linked } => !leads && linked,
+        ObservedState::Away | ObservedState::Down => false,
     };
     let transit = cache.settings.transit();
     let listens = match member.parameters.front {
@@ -82,8 +82,9 @@ pub fn is_guarded(cache: &Cache, seen: &[Watched]) -> bool {
 fn awaits_protection(cache: &Cache, sights: &Sights) -> bool {
     let mut shards = cache.topology.shards.iter();
     let awaits = |(number, shard): (&ShardNumber, &Shard)| {
-        let follows =
-            |member| sights.get(&(*number, member)) == Some(&Sight::Follows { linked: true });
+        let follows = |member| {
+            sights.get(&(*number, member)) == Some(&ObservedState::Follows { linked: true })
+        };
         let mut replicas = shard.replicas();
         replicas.any(|(member, _)| follows(member) && !shard.in_sync.replicas.contains(&member))
     };
@@ -144,9 +145,9 @@ mod tests {
         let shard = &cache.topology.shards[&SHARD];
         let sight = |member| {
             if shard.primary == Some(member) {
-                Sight::Leads
+                ObservedState::Leads
             } else {
-                Sight::Follows { linked: true }
+                ObservedState::Follows { linked: true }
             }
         };
         let members = shard.members.keys();
@@ -174,15 +175,21 @@ mod tests {
         );
 
         for (sight, why) in [
-            (Sight::Down, "an engine does not answer"),
-            (Sight::Away, "a node went away before its engine ran"),
-            (Sight::Follows { linked: false }, "a replica has no link"),
-            (Sight::Leads, "a replica leads"),
+            (ObservedState::Down, "an engine does not answer"),
+            (
+                ObservedState::Away,
+                "a node went away before its engine ran",
+            ),
+            (
+                ObservedState::Follows { linked: false },
+                "a replica has no link",
+            ),
+            (ObservedState::Leads, "a replica leads"),
         ] {
             let mut bad = well.clone();
             bad.insert((SHARD, MemberNumber(2)), sight);
             let mut cache = cache.clone();
-            if sight == Sight::Away {
+            if sight == ObservedState::Away {
                 let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
                 shard.members.get_mut(&MemberNumber(2)).unwrap().state = MemberState::Placed;
             }
@@ -218,7 +225,7 @@ mod tests {
         let mut cache = fixture::cache(3);
         cache.status = Status::Modifying;
         let mut sights = sights(&cache);
-        sights.insert((SHARD, MemberNumber(3)), Sight::Away);
+        sights.insert((SHARD, MemberNumber(3)), ObservedState::Away);
         assert!(decide_status(&cache, &sights, &guards()).is_some());
         assert!(unsettled(&cache, &sights).is_empty());
     }

@@ -110,7 +110,7 @@ pub fn furthest(
 
 /// Chooses the new primary of a lossless switchover: a replica whose link is up.
 #[must_use]
-pub fn decide_heir(shard: &Shard, reports: &Reports) -> Option<MemberNumber> {
+pub fn decide_replacement_primary(shard: &Shard, reports: &Reports) -> Option<MemberNumber> {
     furthest(shard, reports, |report| {
         report.link.is_some_and(|link| link.up && !link.copying)
     })
@@ -152,8 +152,10 @@ pub fn decide_successor(
     if let Some(to) = handing_over.filter(leads).filter(|_| !may_elect) {
         return Some(to);
     }
-    if let Some(heir) = heir_of_the_dead(shard, reports).filter(|_| handing_over.is_none()) {
-        return Some(heir);
+    if let Some(successor) =
+        successor_of_dead_primary(shard, reports).filter(|_| handing_over.is_none())
+    {
+        return Some(successor);
     }
     // Also wait from the time that the primary's host went down. Replicas may have lost the primary long before the Sentinels could
     // first hold an election.
@@ -183,7 +185,7 @@ pub fn saw_death(report: &MemberReport) -> bool {
 }
 
 /// The most advanced replica of a primary that has just died, once no replica can receive more from it.
-fn heir_of_the_dead(shard: &Shard, reports: &Reports) -> Option<MemberNumber> {
+fn successor_of_dead_primary(shard: &Shard, reports: &Reports) -> Option<MemberNumber> {
     let mut replicas = shard
         .replicas()
         .filter_map(|(number, _)| reports.get(&number));
@@ -191,10 +193,10 @@ fn heir_of_the_dead(shard: &Shard, reports: &Reports) -> Option<MemberNumber> {
     // A replica that has not synced from this primary since it started has an offset from another replication stream, which is not
     // comparable.
     let has_copied = |report: &MemberReport| report.is_whole && report.has_epoch == shard.epoch.0;
-    let heir = furthest(shard, reports, |report| {
+    let successor = furthest(shard, reports, |report| {
         report.primary_lost && has_copied(report)
     })?;
-    (all && saw_death(reports.get(&heir)?)).then_some(heir)
+    (all && saw_death(reports.get(&successor)?)).then_some(successor)
 }
 
 /// How long replicas must be without their primary before one is promoted, and a predicate for those that are eligible.

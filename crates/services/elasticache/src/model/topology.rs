@@ -155,7 +155,7 @@ pub enum MemberState {
 impl Member {
     /// A member that was just asked for, with an endpoint of its own.
     #[must_use]
-    pub fn asked(
+    pub fn requested(
         endpoint: EndpointAddress,
         zone_asked: Option<ZoneName>,
         now: UnixMillis,

@@ -93,17 +93,17 @@ impl Shard {
         going: impl IntoIterator<Item = MemberNumber>,
         now: UnixMillis,
     ) -> bool {
-        let mut told = false;
+        let mut is_reported = false;
         for number in going {
             let member = self.members.get_mut(&number);
             if let Some(member) = member.filter(|m| m.state != MemberState::Leaving) {
                 member.state = MemberState::Leaving;
                 member.since = now;
                 self.in_sync.replicas.remove(&number);
-                told = true;
+                is_reported = true;
             }
         }
-        told
+        is_reported
     }
 }
 

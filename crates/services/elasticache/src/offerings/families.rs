@@ -46,7 +46,7 @@ pub const AWS_FAMILIES: [&str; 12] = [
 
 /// As [`family_of`], but also for versions that are too old to run here.
 #[must_use]
-pub fn family_told(engine: Engine, version: &str) -> Option<String> {
+pub fn family_of_any_version(engine: Engine, version: &str) -> Option<String> {
     let old = || {
         AWS_FAMILIES
             .into_iter()
@@ -57,34 +57,34 @@ pub fn family_told(engine: Engine, version: &str) -> Option<String> {
 
 /// A version of one of AWS's families, in full as AWS writes it.
 #[must_use]
-pub fn aws_version(engine: Engine, asked: &str) -> Option<String> {
-    let asked = if asked == "6.x" { "6.2" } else { asked };
-    let missing = VERSION_NUMBERS.checked_sub(version_key(asked).len())?;
-    let is_known = asked.split('.').all(|part| part.parse::<u8>().is_ok())
-        && AWS_FAMILIES.contains(&&*family_told(engine, asked)?);
-    is_known.then(|| format!("{asked}{}", ".0".repeat(missing)))
+pub fn aws_version(engine: Engine, requested: &str) -> Option<String> {
+    let requested = if requested == "6.x" { "6.2" } else { requested };
+    let missing = VERSION_NUMBERS.checked_sub(version_key(requested).len())?;
+    let is_known = requested.split('.').all(|part| part.parse::<u8>().is_ok())
+        && AWS_FAMILIES.contains(&&*family_of_any_version(engine, requested)?);
+    is_known.then(|| format!("{requested}{}", ".0".repeat(missing)))
 }
 
 /// The requested version to report when another one substitutes for it, in AWS's full form such as `7.1.0`.
 #[must_use]
-pub fn version_asked(engine: Engine, version: &str, asked: Option<&str>) -> Option<String> {
-    let asked = asked.filter(|asked| stands_for(engine, version, asked))?;
-    let missing = VERSION_NUMBERS.saturating_sub(version_key(asked).len());
-    Some(format!("{asked}{}", ".0".repeat(missing)))
+pub fn version_asked(engine: Engine, version: &str, requested: Option<&str>) -> Option<String> {
+    let requested = requested.filter(|requested| stands_for(engine, version, requested))?;
+    let missing = VERSION_NUMBERS.saturating_sub(version_key(requested).len());
+    Some(format!("{requested}{}", ".0".repeat(missing)))
 }
 
 /// Whether the installed `version` can substitute for the requested one. It can for an older version of its family, for AWS's own
 /// Redis 7.1, and for Valkey 7.2. Few distributions package the last.
 #[must_use]
-pub fn stands_for(engine: Engine, version: &str, asked: &str) -> bool {
+pub fn stands_for(engine: Engine, version: &str, requested: &str) -> bool {
     let is_number = |part: &str| part.parse::<u32>().is_ok();
-    let is_full = asked.contains('.') && asked.split('.').all(is_number);
-    let of_aws = engine == Engine::Redis && version_key(asked).starts_with(&[7, 1]);
-    let is_first_valkey = engine == Engine::Valkey && version_key(asked).starts_with(&[7, 2]);
+    let is_full = requested.contains('.') && requested.split('.').all(is_number);
+    let of_aws = engine == Engine::Redis && version_key(requested).starts_with(&[7, 1]);
+    let is_first_valkey = engine == Engine::Valkey && version_key(requested).starts_with(&[7, 2]);
     is_full
-        && !version.starts_with(&format!("{asked}."))
-        && (is_first_valkey || family_of(engine, asked) == family_of(engine, version))
-        && (of_aws || version_key(asked) < version_key(version))
+        && !version.starts_with(&format!("{requested}."))
+        && (is_first_valkey || family_of(engine, requested) == family_of(engine, version))
+        && (of_aws || version_key(requested) < version_key(version))
 }
 
 /// Whether an engine's version reads the data that another one wrote, as a file or as its replica.
@@ -183,9 +183,13 @@ mod tests {
             (Engine::Memcached, "1.6.18", "1.5.16", None),
             (Engine::Memcached, "1.6.18", "1.6.x", None),
         ];
-        for (engine, version, asked, told) in cases {
-            let said = version_asked(engine, version, Some(asked));
-            assert_eq!(said.as_deref(), told, "{asked} of {engine} {version}");
+        for (engine, version, requested, reported) in cases {
+            let said = version_asked(engine, version, Some(requested));
+            assert_eq!(
+                said.as_deref(),
+                reported,
+                "{requested} of {engine} {version}"
+            );
         }
     }
 }

@@ -14,7 +14,7 @@ pub use effective::{
     Directive, effective_parameters, parameters_without_effect, serverless_parameters,
 };
 pub use families::{
-    AWS_FAMILIES, aws_version, default_group, engine_of_family, family_of, family_told,
+    AWS_FAMILIES, aws_version, default_group, engine_of_family, family_of, family_of_any_version,
     reads_data_of, stands_for, version_asked, version_key,
 };
 pub use node_types::{NodeType, find_node_type, has_data_tiering, node_types};

@@ -9,7 +9,7 @@ mod group;
 mod host;
 mod world;
 
-use world::Ran;
+use world::RunResult;
 
 /// The number of random seeds that a test run simulates by default.
 const SEEDS: u64 = 200;
@@ -23,7 +23,7 @@ fn number(name: &str) -> Option<u64> {
 /// Runs the simulation for many seeds, and returns how many changes of primary there were without an election.
 ///
 /// `SEED=n cargo test -p quorate-elasticache confirmed -- --nocapture` prints one seed's trace; `SEEDS=n` runs more.
-fn keeps_its_promises(run: impl Fn(u64) -> Ran) -> u64 {
+fn keeps_its_promises(run: impl Fn(u64) -> RunResult) -> u64 {
     let mut confirmed = 0;
     let mut changes = 0;
     let mut unelected = 0;
@@ -48,7 +48,7 @@ fn keeps_its_promises(run: impl Fn(u64) -> Ran) -> u64 {
     unelected
 }
 
-fn is_seen(run: impl Fn(u64) -> Ran) -> bool {
+fn is_seen(run: impl Fn(u64) -> RunResult) -> bool {
     (0..BROKEN_SEEDS_MAX).any(|seed| run(seed).breach.is_some())
 }
 

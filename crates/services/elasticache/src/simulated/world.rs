@@ -36,7 +36,7 @@ pub(super) trait World {
 }
 
 /// The result of one simulation run.
-pub(super) struct Ran {
+pub(super) struct RunResult {
     /// The violated guarantee, if any.
     pub(super) breach: Option<String>,
     pub(super) confirmed: u64,
@@ -58,7 +58,7 @@ fn well_led(world: &impl World) -> Option<usize> {
     (all_follow && world.is_settled(primary)).then_some(primary)
 }
 
-pub(super) fn play(mut world: impl World) -> Ran {
+pub(super) fn play(mut world: impl World) -> RunResult {
     for _ in 0..FAULTS {
         world.step(true);
     }
@@ -83,7 +83,7 @@ pub(super) fn play(mut world: impl World) -> Ran {
             (!lost.is_empty()).then(|| format!("lost {lost:?}"))
         }
     };
-    Ran {
+    RunResult {
         breach,
         confirmed: ledger.confirmed.len() as u64,
         changes,

@@ -110,13 +110,13 @@ impl ClusterClient {
         let client = self.clients.entry(at).or_insert_with(|| {
             RedisClient::remote(at, self.ca_pem.as_deref(), AGENT_ACCOUNT, &self.password).unwrap()
         });
-        let told = async {
+        let reported = async {
             if asking {
                 let _: String = client.ask(&["ASKING"]).await?;
             }
             client.ask(words).await
         };
-        told.await.map_err(|e: quorate_engines::EngineError| {
+        reported.await.map_err(|e: quorate_engines::EngineError| {
             let mut said = e.to_string();
             let mut source = std::error::Error::source(&e);
             while let Some(cause) = source {

@@ -291,7 +291,7 @@ pub(crate) fn new_shard(number: u16, replicas: u16) -> Shard {
     };
     for member in 1..=replicas + 1 {
         let port = 7_000 + number * 10 + member;
-        let record = Member::asked(port.into(), None, UnixMillis::now());
+        let record = Member::requested(port.into(), None, UnixMillis::now());
         shard.members.insert(MemberNumber(member), record);
     }
     shard

@@ -24,7 +24,7 @@ pub(super) async fn start(request: &Request<'_>) -> Result<Value, Refusal> {
         require_same(&first.record.request_digest, &request_digest)?;
         return Ok(shape(request, &id, &first.record));
     }
-    let experiment = asked(request, request_digest).await?;
+    let experiment = read_request(request, request_digest).await?;
     all.sort_by_key(|stored| stored.record.created_at);
     let (ended, active): (Vec<_>, Vec<_>) = all
         .iter()
@@ -45,7 +45,10 @@ pub(super) async fn start(request: &Request<'_>) -> Result<Value, Refusal> {
     Ok(shape(request, &id, &experiment))
 }
 
-async fn asked(request: &Request<'_>, request_digest: String) -> Result<Experiment, Refusal> {
+async fn read_request(
+    request: &Request<'_>,
+    request_digest: String,
+) -> Result<Experiment, Refusal> {
     let template_id = request
         .input
         .experiment_template_id

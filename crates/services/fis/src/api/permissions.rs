@@ -12,7 +12,7 @@ use quorate_wire::access::{Need, pass_role};
 use crate::api::model::Op;
 use crate::api::request::Request;
 use crate::experiment::Experiment;
-use crate::offerings::{Deed, offer};
+use crate::offerings::{ActionKind, offer};
 use crate::targets::{Apis, reachable};
 use crate::template::Target;
 use crate::template::{Plan, Template};
@@ -93,13 +93,13 @@ async fn faults(request: &Request<'_>, plan: &Plan) -> Result<Vec<Need>, Refusal
     let mut needs = Vec::new();
     for action in plan.actions.values() {
         let (right, kind) = match offer(&action.action_id).map(|offer| offer.deed) {
-            Some(Deed::PauseReplication) => ("dynamodb:InjectError", "table/"),
-            Some(Deed::InterruptPower) => {
+            Some(ActionKind::PauseReplication) => ("dynamodb:InjectError", "table/"),
+            Some(ActionKind::InterruptPower) => {
                 ("elasticache:InterruptClusterAzPower", "replicationgroup:")
             }
-            Some(Deed::Failover) => ("rds:FailoverDBCluster", "cluster:"),
-            Some(Deed::Reboot) => ("rds:RebootDBInstance", "db:"),
-            Some(Deed::AssertAlarms) => {
+            Some(ActionKind::Failover) => ("rds:FailoverDBCluster", "cluster:"),
+            Some(ActionKind::Reboot) => ("rds:RebootDBInstance", "db:"),
+            Some(ActionKind::AssertAlarms) => {
                 let names = action
                     .list("alarmArns")
                     .into_iter()
@@ -114,7 +114,7 @@ async fn faults(request: &Request<'_>, plan: &Plan) -> Result<Vec<Need>, Refusal
                 }));
                 continue;
             }
-            Some(Deed::Wait) | None => continue,
+            Some(ActionKind::Wait) | None => continue,
         };
         for target in action
             .targets

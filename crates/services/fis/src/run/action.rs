@@ -10,12 +10,12 @@ use quorate_base::UnixMillis;
 
 use crate::alarms::alarm_state;
 use crate::experiment::{Experiment, Progress, Resolved, Status};
-use crate::offerings::{self, Deed};
+use crate::offerings::{self, ActionKind};
 use crate::run::runner::Runner;
 use crate::targets::Apis;
 use crate::template::Action;
 use crate::verdict::{Finding, Watch};
-use crate::world::{Hold, Kind, Sight, Trouble};
+use crate::world::{FaultError, Hold, Kind, Observation};
 
 /// The polling intervals while a failover is likely or in progress, and otherwise.
 const POLL_OFTEN: Duration = Duration::from_millis(100);
@@ -27,7 +27,7 @@ const RECOVERY_MAX: Duration = Duration::from_secs(600);
 const RECOVERY_WHEN_HALTED_MAX: Duration = Duration::from_secs(60);
 
 /// The execution of one action of an FIS experiment.
-pub(super) struct Performance<'a> {
+pub(super) struct ActionRun<'a> {
     pub(super) runner: &'a Runner<'a>,
     pub(super) apis: &'a Apis<'a>,
     pub(super) experiment: &'a Experiment,
@@ -53,11 +53,11 @@ impl Outcome {
 }
 
 /// An FIS action's result for one resource: its observed effect, or why the fault could not be injected.
-type Hit = Result<Finding, Trouble>;
+type Hit = Result<Finding, FaultError>;
 
-impl Performance<'_> {
+impl ActionRun<'_> {
     /// Performs the FIS experiment's action and records its end. After an error, an injected fault may still be in force.
-    pub(super) async fn run(self) -> Result<Progress, Trouble> {
+    pub(super) async fn run(self) -> Result<Progress, FaultError> {
         let resources = self.experiment.resources_of(self.name);
         let has_resources = self.action().targets.is_empty() || !resources.is_empty();
         let outcome = match offerings::offer(&self.action().action_id) {
@@ -68,8 +68,8 @@ impl Performance<'_> {
                 let running = Outcome::new(Status::Running, "Action is running.");
                 self.record(&running).await?;
                 match offer.deed {
-                    Deed::Wait => self.wait().await,
-                    Deed::AssertAlarms => self.assert_alarms(),
+                    ActionKind::Wait => self.wait().await,
+                    ActionKind::AssertAlarms => self.assert_alarms(),
                     deed => self.hit_all(deed, &resources).await?,
                 }
             }
@@ -82,7 +82,7 @@ impl Performance<'_> {
         &self.experiment.plan.actions[self.name]
     }
 
-    async fn record(&self, outcome: &Outcome) -> Result<Progress, Trouble> {
+    async fn record(&self, outcome: &Outcome) -> Result<Progress, FaultError> {
         let change = |experiment: &mut Experiment| {
             if let Some(progress) = experiment.actions.get_mut(self.name) {
                 progress.go(outcome.status, &outcome.reason, UnixMillis::now());
@@ -115,7 +115,11 @@ impl Performance<'_> {
         Outcome::new(Status::Completed, "Action was completed.")
     }
 
-    async fn hit_all(&self, deed: Deed, resources: &[&Resolved]) -> Result<Outcome, Trouble> {
+    async fn hit_all(
+        &self,
+        deed: ActionKind,
+        resources: &[&Resolved],
+    ) -> Result<Outcome, FaultError> {
         let mut hits = Vec::new();
         for resource in resources {
             hits.push(self.hit(deed, resource));
@@ -144,7 +148,7 @@ impl Performance<'_> {
     }
 
     /// Injects the fault into one resource, and observes the effect. The outer error is a fault that could not be undone.
-    async fn hit(&self, deed: Deed, resource: &Resolved) -> Result<Hit, Trouble> {
+    async fn hit(&self, deed: ActionKind, resource: &Resolved) -> Result<Hit, FaultError> {
         let hold = self.experiment.hold(self.runner.id, self.name, resource);
         let world = &self.runner.region.world;
         let (before, note) = match self.begin(deed, resource, hold.as_ref()).await {
@@ -171,7 +175,7 @@ impl Performance<'_> {
         while is_there && !watch.is_back() && ended.elapsed() < self.patience() {
             is_there = self.poll(resource, &mut watch, began).await;
         }
-        let must_fail_over = deed == Deed::Failover || self.action().forces_failover();
+        let must_fail_over = deed == ActionKind::Failover || self.action().forces_failover();
         let mut finding = watch.finding(&resource.id, must_fail_over);
         let gone = if is_there { "" } else { "It was deleted." };
         for more in [gone, &note].into_iter().filter(|more| !more.is_empty()) {
@@ -183,24 +187,25 @@ impl Performance<'_> {
     /// Polls the resource's initial state, and injects the fault. Also returns a description of what else the fault hits.
     async fn begin(
         &self,
-        deed: Deed,
+        deed: ActionKind,
         resource: &Resolved,
         hold: Option<&Hold>,
-    ) -> Result<(Sight, String), Trouble> {
+    ) -> Result<(Observation, String), FaultError> {
         let world = &self.runner.region.world;
         let id = resource.id.as_str();
         let before = world.poll(resource.kind, id).await?;
-        let before = before.ok_or_else(|| Trouble(String::from("It does not exist any more.")))?;
+        let before =
+            before.ok_or_else(|| FaultError(String::from("It does not exist any more.")))?;
         if let Some(hold) = hold {
             return Ok((before, world.inject(hold).await?));
         }
-        if deed == Deed::Failover {
-            let asked = [("DBClusterIdentifier", id)];
-            self.apis.rds("FailoverDBCluster", &asked).await?;
+        if deed == ActionKind::Failover {
+            let requested = [("DBClusterIdentifier", id)];
+            self.apis.rds("FailoverDBCluster", &requested).await?;
         } else {
             let force = self.action().forces_failover().to_string();
-            let asked = [("DBInstanceIdentifier", id), ("ForceFailover", &force)];
-            self.apis.rds("RebootDBInstance", &asked).await?;
+            let requested = [("DBInstanceIdentifier", id), ("ForceFailover", &force)];
+            self.apis.rds("RebootDBInstance", &requested).await?;
         }
         Ok((before, String::new()))
     }

@@ -16,10 +16,10 @@ use quorate_control::{CatalogError, Txn, retry};
 use crate::alarms::{AlarmState, alarm_state};
 use crate::experiment::{Experiment, Progress, Pulse, Status};
 use crate::region::FisRegion;
-use crate::run::action::Performance;
+use crate::run::action::ActionRun;
 use crate::targets::{Apis, resolve};
 use crate::verdict::{Finding, verdict};
-use crate::world::Trouble;
+use crate::world::FaultError;
 
 const BEAT_EVERY: Duration = Duration::from_secs(1);
 /// The polling interval for stop conditions and stop requests.
@@ -52,7 +52,7 @@ pub(super) struct Runner<'a> {
 }
 
 impl Runner<'_> {
-    async fn run(&self) -> Result<(), Trouble> {
+    async fn run(&self) -> Result<(), FaultError> {
         let experiment = self.change(|_| {}).await?;
         let apis = Apis {
             region: self.region,
@@ -60,7 +60,7 @@ impl Runner<'_> {
             experiment: self.id,
         };
         let resolved = match self.alarm(&experiment) {
-            Some(why) if !experiment.is_preview => Err(Trouble(why)),
+            Some(why) if !experiment.is_preview => Err(FaultError(why)),
             _ => resolve(&apis, &experiment.plan).await,
         };
         let resolved = match resolved {
@@ -85,7 +85,7 @@ impl Runner<'_> {
         &self,
         apis: &Apis<'_>,
         experiment: &Experiment,
-    ) -> Result<(Status, String), Trouble> {
+    ) -> Result<(Status, String), FaultError> {
         let halt = CancellationToken::new();
         let mut begun = BTreeSet::new();
         let mut ended = BTreeSet::new();
@@ -98,7 +98,7 @@ impl Runner<'_> {
             for (name, action) in &experiment.plan.actions {
                 let is_due = action.start_after.iter().all(|a| ended.contains(a));
                 if outcome.is_none() && is_due && begun.insert(name) {
-                    let performance = Performance {
+                    let performance = ActionRun {
                         runner: self,
                         apis,
                         experiment,
@@ -127,7 +127,7 @@ impl Runner<'_> {
     }
 
     /// Why the experiment must stop, if it must.
-    fn guard(&self, experiment: &Experiment) -> Result<Option<(Status, String)>, Trouble> {
+    fn guard(&self, experiment: &Experiment) -> Result<Option<(Status, String)>, FaultError> {
         let stored = self.region.catalog.view().read::<Experiment>(self.id)?;
         let why = if stored.is_some_and(|s| s.record.progress.status == Status::Stopping) {
             Some(String::from("Experiment stopped by user."))
@@ -149,7 +149,7 @@ impl Runner<'_> {
     }
 
     /// Writes this gateway's heartbeats for the FIS experiment. Returns when another gateway has ended the experiment.
-    async fn beat(&self) -> Trouble {
+    async fn beat(&self) -> FaultError {
         let catalog = &self.region.catalog;
         let count = |pulse: &mut Pulse| {
             pulse.beats += 1;
@@ -171,7 +171,7 @@ impl Runner<'_> {
     pub(super) async fn change(
         &self,
         change: impl Fn(&mut Experiment),
-    ) -> Result<Experiment, Trouble> {
+    ) -> Result<Experiment, FaultError> {
         let began = Instant::now();
         let unless_ended = |experiment: &mut Experiment| {
             let runs = !experiment.progress.status.has_ended();
@@ -186,7 +186,7 @@ impl Runner<'_> {
                     tokio::time::sleep(GUARD_EVERY).await;
                 }
                 Ok(stored) if stored.record.progress.status.has_ended() => {
-                    return Err(Trouble(String::from("The experiment has ended.")));
+                    return Err(FaultError(String::from("The experiment has ended.")));
                 }
                 stored => return Ok(stored?.record),
             }
@@ -194,7 +194,7 @@ impl Runner<'_> {
     }
 
     /// Records the experiment's final status and verdict, and removes its heartbeat record.
-    async fn end(&self, status: Status, reason: &str) -> Result<(), Trouble> {
+    async fn end(&self, status: Status, reason: &str) -> Result<(), FaultError> {
         let catalog = &self.region.catalog;
         let ended = retry(|| async {
             let mut txn = Txn::new().discard::<Pulse>(self.id);
@@ -214,7 +214,7 @@ impl Runner<'_> {
     }
 
     /// Undoes every fault that the FIS experiment may have injected, and marks the experiment as failed.
-    pub(super) async fn abandon(&self, why: &str) -> Result<(), Trouble> {
+    pub(super) async fn abandon(&self, why: &str) -> Result<(), FaultError> {
         if let Some(stored) = self.region.catalog.read::<Experiment>(self.id).await? {
             let experiment = &stored.record;
             for name in experiment.plan.actions.keys() {

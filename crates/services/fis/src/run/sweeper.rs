@@ -9,7 +9,7 @@ use quorate_base::Revision;
 use crate::experiment::Pulse;
 use crate::region::FisRegion;
 use crate::run::runner::Runner;
-use crate::world::Trouble;
+use crate::world::FaultError;
 
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
 /// A gateway sends a heartbeat every second, and is considered dead after this long without one.
@@ -44,7 +44,7 @@ pub(crate) async fn sweep(region: Arc<FisRegion>) {
     }
 }
 
-async fn listen(region: &FisRegion, before: &Heard) -> Result<Heard, Trouble> {
+async fn listen(region: &FisRegion, before: &Heard) -> Result<Heard, FaultError> {
     // Without running experiments, skip the request to the catalog's leader.
     if region.catalog.view().list::<Pulse>()?.is_empty() {
         return Ok(Heard::new());

@@ -6,7 +6,7 @@ use quorate_base::AccountId;
 use quorate_wire::client::{Client, RDS, Refused};
 
 use crate::region::FisRegion;
-use crate::world::Trouble;
+use crate::world::FaultError;
 
 pub(crate) struct Apis<'a> {
     pub(crate) region: &'a FisRegion,
@@ -15,9 +15,9 @@ pub(crate) struct Apis<'a> {
     pub(crate) experiment: &'a str,
 }
 
-impl From<Refused> for Trouble {
-    fn from(refused: Refused) -> Trouble {
-        Trouble(refused.to_string())
+impl From<Refused> for FaultError {
+    fn from(refused: Refused) -> FaultError {
+        FaultError(refused.to_string())
     }
 }
 

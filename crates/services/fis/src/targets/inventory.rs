@@ -91,10 +91,10 @@ impl Apis<'_> {
         let mut groups = Vec::new();
         for described in self.describe(CACHES, "ReplicationGroup").await? {
             let arn = text(&described, "ARN");
-            let asked = [("ResourceName", arn.as_str())];
+            let requested = [("ResourceName", arn.as_str())];
             let listed = match self
                 .client()
-                .query(CACHES, "ListTagsForResource", &asked)
+                .query(CACHES, "ListTagsForResource", &requested)
                 .await
             {
                 // Skip a replication group that is being created or deleted: it has no tags to show, and no nodes to hit.
@@ -116,9 +116,9 @@ impl Apis<'_> {
 
     async fn global_tables(&self) -> Result<Vec<Candidate>, Refused> {
         let mut tables = Vec::new();
-        let mut asked = json!({});
+        let mut request = json!({});
         loop {
-            let page = self.client().dynamodb("ListTables", asked).await?;
+            let page = self.client().dynamodb("ListTables", request).await?;
             for name in texts(&page, "TableNames") {
                 match self.global_table(name).await {
                     Err(refused) if is_gone(&refused) => {}
@@ -126,7 +126,7 @@ impl Apis<'_> {
                 }
             }
             match page.get("LastEvaluatedTableName") {
-                Some(last) => asked = json!({ "ExclusiveStartTableName": last }),
+                Some(last) => request = json!({ "ExclusiveStartTableName": last }),
                 None => return Ok(tables),
             }
         }
@@ -134,8 +134,8 @@ impl Apis<'_> {
 
     /// Describes a global table as a target candidate; none for a table that is in one region only.
     async fn global_table(&self, name: String) -> Result<Option<Candidate>, Refused> {
-        let asked = json!({ "TableName": name });
-        let described = self.client().dynamodb("DescribeTable", asked).await?["Table"].take();
+        let request = json!({ "TableName": name });
+        let described = self.client().dynamodb("DescribeTable", request).await?["Table"].take();
         let mut regions = texts(&described, "Replicas.RegionName");
         regions.extend(texts(&described, "GlobalTableWitnesses.RegionName"));
         let regions = regions.iter().filter_map(|region| region.parse().ok());
@@ -145,15 +145,15 @@ impl Apis<'_> {
         }
         let arn = text(&described, "TableArn");
         let mut all = TagMap::new();
-        let mut asked = json!({ "ResourceArn": arn });
+        let mut request = json!({ "ResourceArn": arn });
         loop {
             let page = self
                 .client()
-                .dynamodb("ListTagsOfResource", asked.clone())
+                .dynamodb("ListTagsOfResource", request.clone())
                 .await?;
             all.extend(tags(&page, "Tags"));
             match page.get("NextToken") {
-                Some(token) => asked["NextToken"] = token.clone(),
+                Some(token) => request["NextToken"] = token.clone(),
                 None => break,
             }
         }

@@ -14,7 +14,7 @@ use crate::offerings::{self, ResourceType, listed};
 use crate::targets::apis::Apis;
 use crate::targets::inventory::Candidate;
 use crate::template::{Plan, Selection, Target};
-use crate::world::{Kind, Trouble};
+use crate::world::{FaultError, Kind};
 
 /// The most resources that one FIS target may select. Each is monitored separately, and its result is kept in the catalog.
 const RESOURCES_MAX: usize = 20;
@@ -25,14 +25,14 @@ const NAMED_MAX: usize = 5;
 pub(crate) async fn resolve(
     apis: &Apis<'_>,
     plan: &Plan,
-) -> Result<BTreeMap<String, Vec<Resolved>>, Trouble> {
+) -> Result<BTreeMap<String, Vec<Resolved>>, FaultError> {
     let mut resolved = BTreeMap::new();
     for (name, target) in &plan.targets {
         let mut actions = plan.actions.values();
         if !actions.any(|action| action.targets.values().any(|used| used == name)) {
             continue;
         }
-        let of_target = |why: String| Trouble(format!("The target {name} {why}"));
+        let of_target = |why: String| FaultError(format!("The target {name} {why}"));
         let (found, why_empty) = match offerings::resource_type(&target.resource_type) {
             Some(known) => {
                 let mut all = apis.candidates(known.kind).await?;

@@ -154,8 +154,8 @@ impl Action {
     }
 
     pub(crate) fn forces_failover(&self) -> bool {
-        let asked = self.parameters.get("forceFailover");
-        asked.is_some_and(|word| word.eq_ignore_ascii_case("true"))
+        let requested = self.parameters.get("forceFailover");
+        requested.is_some_and(|word| word.eq_ignore_ascii_case("true"))
     }
 
     /// The items of an FIS action's parameter whose value is a list.

@@ -132,14 +132,14 @@ pub(super) fn available_dimensions(input: &Input) -> Value {
             json!({ "Group": group[0].group(), "Dimensions": dimensions })
         },
     ));
-    let asked = METRICS.iter().filter(|metric| {
+    let requested = METRICS.iter().filter(|metric| {
         input
             .metrics
             .items()
             .iter()
             .any(|it| it.starts_with(*metric))
     });
-    json!({ "MetricDimensions": Value::from_iter(asked.map(|metric| json!({ "Metric": metric, "Groups": groups }))) })
+    json!({ "MetricDimensions": Value::from_iter(requested.map(|metric| json!({ "Metric": metric, "Groups": groups }))) })
 }
 
 pub(super) fn available_metrics(input: &Input) -> Value {

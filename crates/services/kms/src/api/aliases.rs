@@ -101,14 +101,14 @@ impl Request<'_> {
             .list::<Alias>()?
             .into_iter()
             .map(|Stored { id, record, .. }| {
-                let shown = json!({
+                let view = json!({
                     "AliasName": id,
                     "AliasArn": record.arn,
                     "TargetKeyId": record.target,
                     "CreationDate": date(record.created_at),
                     "LastUpdatedDate": date(record.updated_at),
                 });
-                (id, shown)
+                (id, view)
             });
         // Omit Quorate's AWS-managed aliases when the list is merged with that of the external KMS endpoint, which has its own.
         let managed = MANAGED
@@ -120,10 +120,9 @@ impl Request<'_> {
                     json!({ "AliasName": name, "AliasArn": self.arn(name), "TargetKeyId": name }),
                 )
             });
-        let wanted = own.chain(managed).filter(|(_, shown)| {
-            key.as_ref()
-                .is_none_or(|key| shown["TargetKeyId"] == key.id)
-        });
+        let wanted = own
+            .chain(managed)
+            .filter(|(_, view)| key.as_ref().is_none_or(|key| view["TargetKeyId"] == key.id));
         self.page("Aliases", wanted)
     }
 }

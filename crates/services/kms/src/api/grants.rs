@@ -25,15 +25,15 @@ const OPERATIONS: &[&str] = &[
 impl Request<'_> {
     /// The request's grant constraints, by kind. Terraform sends the unused kind as an empty map.
     pub(super) fn constraints(&self) -> Result<BTreeMap<String, EncryptionContext>, Refusal> {
-        let mut asked: BTreeMap<String, EncryptionContext> =
+        let mut requested: BTreeMap<String, EncryptionContext> =
             self.input.constraints.parse()?.unwrap_or_default();
-        asked.retain(|_, pairs| !pairs.is_empty());
-        Ok(asked)
+        requested.retain(|_, pairs| !pairs.is_empty());
+        Ok(requested)
     }
 
-    fn asked_grant(&self) -> Result<Grant, Refusal> {
-        let asked = Some(self.constraints()?).filter(|asked| !asked.is_empty());
-        let constraint = serde_json::from_value(json!(asked)).map_err(|_| {
+    fn requested_grant(&self) -> Result<Grant, Refusal> {
+        let requested = Some(self.constraints()?).filter(|requested| !requested.is_empty());
+        let constraint = serde_json::from_value(json!(requested)).map_err(|_| {
             Refusal::Invalid(
                 "Constraints takes either EncryptionContextEquals or EncryptionContextSubset."
                     .into(),
@@ -75,7 +75,7 @@ impl Request<'_> {
 
     pub(super) async fn create_grant(&self) -> Reply {
         let stored = self.enabled_key(&self.key_by_id(&self.input.key_id)?.id)?;
-        let grant = self.asked_grant()?;
+        let grant = self.requested_grant()?;
         let mut grants = stored.record.access.grants.clone();
         // Creating a named grant is idempotent.
         let is_same = |known: &Grant| {
@@ -133,7 +133,7 @@ impl Request<'_> {
                     && self.input.grantee_principal.admits(&grant.grantee)
             })
             .map(|(id, grant)| {
-                let shown = json!({
+                let view = json!({
                     "KeyId": key.arn,
                     "GrantId": id,
                     "Name": grant.name,
@@ -144,7 +144,7 @@ impl Request<'_> {
                     "Operations": grant.operations,
                     "Constraints": grant.constraint,
                 });
-                (id.clone(), shown)
+                (id.clone(), view)
             });
         self.page("Grants", entries)
     }

@@ -166,7 +166,7 @@ impl Request<'_> {
     ) -> Reply {
         let limit = self.input.limit.within(1..=1_000)?.unwrap_or(PAGE_DEFAULT);
         let limit = if self.is_joined() { u64::MAX } else { limit };
-        let (shown, next) = Pager::new(limit, &self.input.marker)?.cut(items);
-        Ok(json!({ list: shown, "Truncated": next.is_some(), "NextMarker": next }))
+        let (view, next) = Pager::new(limit, &self.input.marker)?.cut(items);
+        Ok(json!({ list: view, "Truncated": next.is_some(), "NextMarker": next }))
     }
 }

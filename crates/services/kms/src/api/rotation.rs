@@ -74,12 +74,12 @@ impl Request<'_> {
         self.input.include_key_material.only("ROTATIONS_ONLY")?;
         let key = self.key()?.record;
         let entry = |(generation, material): (usize, &Material)| {
-            let shown = json!({
+            let view = json!({
                 "KeyId": key.arn,
                 "RotationDate": date(material.created_at),
                 "RotationType": if material.is_on_demand { "ON_DEMAND" } else { "AUTOMATIC" },
             });
-            (format!("{generation:06}"), shown)
+            (format!("{generation:06}"), view)
         };
         self.page(
             "Rotations",

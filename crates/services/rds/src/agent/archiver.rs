@@ -267,7 +267,7 @@ impl Run {
     /// Records a gap in the archived log, which ends the current log chain, and notifies the instance's users.
     async fn end_chain(&self, why: &str) -> Result<(), ArchiverError> {
         tracing::warn!(resource = %self.resource_id, why, "the archived log has a gap from here on");
-        self.tell(|backup| quorate_backup::end_chain(&mut backup.chains, why))
+        self.update_record(|backup| quorate_backup::end_chain(&mut backup.chains, why))
             .await?;
         let Some(assignment) = Assignment::at(&self.host.catalog, &self.resource_id)? else {
             return Ok(());
@@ -291,7 +291,7 @@ impl Run {
         let now = UnixMillis::now();
         let ended = self.source.server.ended(&self.source.copy).await?;
         if ended == self.ended {
-            self.tell(|backup| quorate_backup::stand_idle(&mut backup.chains, now))
+            self.update_record(|backup| quorate_backup::stand_idle(&mut backup.chains, now))
                 .await?;
             self.until = Some(now);
             return Ok(());
@@ -385,7 +385,7 @@ impl Run {
             Err(e) => return Err(e.into()),
         }
         let now = UnixMillis::now();
-        self.tell(|backup| backup.add(&file, &what.end, now))
+        self.update_record(|backup| backup.add(&file, &what.end, now))
             .await?;
         self.number += 1;
         self.until = self.until.max(Some(until));
@@ -405,7 +405,7 @@ impl Run {
     }
 
     /// Applies `change` to the backup's record. Fails once another archiver has taken the backup over.
-    async fn tell(
+    async fn update_record(
         &self,
         change: impl Fn(&mut InstanceBackup) -> bool,
     ) -> Result<(), ArchiverError> {

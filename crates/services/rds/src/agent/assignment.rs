@@ -126,7 +126,7 @@ impl Assignment {
     }
 
     /// Emits an event of the instance.
-    pub(crate) async fn tell(
+    pub(crate) async fn emit_event(
         &self,
         host: &AgentHost,
         message: &str,
@@ -150,15 +150,15 @@ impl Assignment {
         upstream_of(followed)
     }
 
-    /// Applies `change` to the instance's record, and updates the endpoint's target to match. Emits the event `told` if something
+    /// Applies `change` to the instance's record, and updates the endpoint's target to match. Emits `event` if something
     /// changed. Rereads and retries on a write conflict.
     pub(crate) async fn change(
         &self,
         host: &AgentHost,
-        told: Option<(&str, EventCategory)>,
+        event: Option<(&str, EventCategory)>,
         change: impl Fn(&mut Instance),
     ) -> Result<(), StepError> {
-        self.write(host, told, false, change).await
+        self.write(host, event, false, change).await
     }
 
     /// Rewrites the instance's record unchanged, to raise its revision. This fences all conditional writes still in flight,
@@ -167,12 +167,12 @@ impl Assignment {
         self.write(host, None, true, |_| {}).await
     }
 
-    /// Applies `change` to the instance's record, and emits the event `told`. With `insist`, both are written even if nothing
+    /// Applies `change` to the instance's record, and emits `draft` as an event. With `insist`, both are written even if nothing
     /// changed.
     pub(crate) async fn write(
         &self,
         host: &AgentHost,
-        told: Option<(&str, EventCategory)>,
+        draft: Option<(&str, EventCategory)>,
         insist: bool,
         change: impl Fn(&mut Instance),
     ) -> Result<(), StepError> {
@@ -195,7 +195,7 @@ impl Assignment {
             let before = (self.id(), &read.record);
             let after = (self.id(), &record);
             txn = change_endpoints(txn, Some(before), Some(after));
-            if let Some((message, category)) = told {
+            if let Some((message, category)) = draft {
                 let now = quorate_base::UnixMillis::now();
                 let (id, event) =
                     instance_event(now, &host.config.owner, self.id(), message, category);

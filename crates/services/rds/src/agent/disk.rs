@@ -73,7 +73,7 @@ impl Member {
                 self.host.config.node
             );
             assignment
-                .tell(&self.host, &message, EventCategory::LowStorage)
+                .emit_event(&self.host, &message, EventCategory::LowStorage)
                 .await?;
         }
         Ok(true)

@@ -153,7 +153,7 @@ impl Driven for Member {
         tracing::warn!(resource = %self.resource_id, %error, "a step failed and will be retried");
         self.storage_full |= matches!(error, StepError::Engine(EngineError::NoSpace { .. }));
         self.turn = None;
-        tell_trouble(self, &error);
+        report_trouble(self, &error);
         self.note_failure(&error).await;
     }
 
@@ -250,7 +250,7 @@ fn work_of(step: &MemberStep, facts: &MemberFacts) -> Option<Work> {
     }
 }
 
-fn tell_trouble(member: &mut Member, e: &StepError) {
+fn report_trouble(member: &mut Member, e: &StepError) {
     let engine = if member.engine.is_some() {
         member.report.engine
     } else {
@@ -262,5 +262,5 @@ fn tell_trouble(member: &mut Member, e: &StepError) {
         detail: Some(e.reason()),
         ..member.report.clone()
     };
-    member.tell(report);
+    member.send_report(report);
 }

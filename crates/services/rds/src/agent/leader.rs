@@ -51,7 +51,7 @@ impl Member {
             // On a busy node, the new primary's checkpoint and archiving wait until the other failovers are done.
             let polling = self.host.lease.polling();
             if polling.is_crowded() && polling.is_alert(|_| true) {
-                self.tell_leading(assignment);
+                self.report_leading(assignment);
                 return Ok(Progress::Waiting);
             }
             self.become_followable(assignment, &server).await?;
@@ -67,8 +67,8 @@ impl Member {
         server.lead_round(self, assignment).await
     }
 
-    pub(crate) fn tell_leading(&mut self, assignment: &Assignment) {
-        self.tell(MemberReport {
+    pub(crate) fn report_leading(&mut self, assignment: &Assignment) {
+        self.send_report(MemberReport {
             engine: EngineState::Leading,
             epoch: assignment.instance().topology.epoch,
             streaming: false,
@@ -119,9 +119,9 @@ impl Member {
         } else {
             "The DB instance has moved to another host"
         };
-        let told = completed.then_some((message, EventCategory::Failover));
+        let event = completed.then_some((message, EventCategory::Failover));
         assignment
-            .change(&self.host, told, |instance| {
+            .change(&self.host, event, |instance| {
                 if !instance.topology.serve(&node, epoch) {
                     return;
                 }
@@ -143,7 +143,7 @@ impl Member {
             && let Some(warning) = server.warning_for_log_readers().await?
         {
             assignment
-                .tell(&self.host, warning, EventCategory::Notification)
+                .emit_event(&self.host, warning, EventCategory::Notification)
                 .await?;
         }
         Ok(())
@@ -161,8 +161,8 @@ impl Member {
             return Ok(());
         }
         let message = format!("DB instance restarted: {why}");
-        let told = Some((message.as_str(), EventCategory::Availability));
-        assignment.write(&self.host, told, true, |_| {}).await
+        let event = Some((message.as_str(), EventCategory::Availability));
+        assignment.write(&self.host, event, true, |_| {}).await
     }
 
     /// Writes the running engine's version to the instance's record, if the host had another version than the recorded one.
@@ -174,7 +174,7 @@ impl Member {
         let Some(runs) = taken.correction(recorded) else {
             return Ok(false);
         };
-        let (message, category) = taken.told("Database instance");
+        let (message, category) = taken.event("Database instance");
         assignment
             .change(&self.host, Some((&message, category)), |instance| {
                 if instance.settings.engine_version == *recorded {
@@ -218,11 +218,11 @@ impl Member {
             return Ok(false);
         }
         let news = applied.news(before);
-        let told = news
+        let reported = news
             .as_deref()
             .map(|news| (news, EventCategory::ConfigurationChange));
         assignment
-            .change(&self.host, told, |instance| {
+            .change(&self.host, reported, |instance| {
                 instance.parameters_applied = applied.clone()
             })
             .await?;

@@ -10,7 +10,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use quorate_control::{Catalog, gateway_names};
-use quorate_engines::logins::{Authorizer, DeskAddress, LoginDesk, LoginQuestion, TokenLogins};
+use quorate_engines::logins::{
+    Authorizer, LoginQuestion, LoginServer, LoginServerAddress, TokenLogins,
+};
 use quorate_engines::{EngineAccount, EngineError};
 use quorate_postgres::PostgresInstall;
 use quorate_wire::access::Need;
@@ -24,7 +26,7 @@ const MAKERS_ARE_MEMBERS_SINCE: u32 = 16;
 
 /// The service with which a node's engines verify IAM tokens, and its configuration.
 pub struct Logins {
-    desk: LoginDesk,
+    login_server: LoginServer,
     /// The IP address shared by the endpoints that have no address of their own.
     endpoint_address: IpAddr,
     /// Further names under which clients reach endpoints.
@@ -43,11 +45,11 @@ impl Logins {
         endpoint_names: Vec<String>,
         check: LoginCheck,
     ) -> Result<Logins, EngineError> {
-        let desk = LoginDesk::open(account).map_err(EngineError::io(
+        let login_server = LoginServer::open(account).map_err(EngineError::io(
             "listen for the engines' requests to verify tokens",
         ))?;
         Ok(Logins {
-            desk,
+            login_server,
             endpoint_address,
             endpoint_names,
             check,
@@ -67,25 +69,25 @@ impl AgentHost {
         let host = self.postgres(engine_version).ok();
         let install = host.map(|host| host.install);
         let able = install.filter(PostgresInstall::asks_directories);
-        let (Some(install), Some(desk)) = (able, self.token_desk(member)) else {
+        let (Some(install), Some(login_server)) = (able, self.token_server(member)) else {
             return TokenLogins::Refused;
         };
         // In these versions a role's creator becomes a member of it, yet must keep its password login. Until the server is queried,
         // assume that only the master user creates roles.
         let is_member = install.version().major >= MAKERS_ARE_MEMBERS_SINCE;
         let password_users = is_member.then(|| master_user.to_owned());
-        TokenLogins::Asked {
-            desk,
+        TokenLogins::Delegated {
+            login_server,
             password_users: password_users.into_iter().collect(),
         }
     }
 
     /// The address at which the member with this resource id verifies IAM tokens; none if that service is unavailable.
     #[must_use]
-    pub fn token_desk(&self, member: &str) -> Option<DeskAddress> {
+    pub fn token_server(&self, member: &str) -> Option<LoginServerAddress> {
         let logins = self.logins.as_ref()?;
-        Some(DeskAddress {
-            port: logins.desk.port(),
+        Some(LoginServerAddress {
+            port: logins.login_server.port(),
             member: member.to_owned(),
         })
     }
@@ -94,45 +96,45 @@ impl AgentHost {
     pub async fn answer_logins(self: Arc<Self>) {
         let Some(logins) = &self.logins else { return };
         let host = self.clone();
-        let authorize: Authorizer = Arc::new(move |asked| {
-            let authorized = host.authorize(asked);
+        let authorize: Authorizer = Arc::new(move |request| {
+            let authorized = host.authorize(request);
             if let Err(why) = &authorized {
-                tracing::info!(member = asked.member, user = asked.user, %why, "a token was refused");
+                tracing::info!(member = request.member, user = request.user, %why, "a token was refused");
             }
             authorized
         });
-        if let Err(error) = logins.desk.answer(authorize).await {
+        if let Err(error) = logins.login_server.answer(authorize).await {
             tracing::error!(%error, "engines cannot verify tokens: IAM logins fail");
         }
     }
 
-    fn authorize(&self, asked: LoginQuestion<'_>) -> Result<(), String> {
+    fn authorize(&self, requested: LoginQuestion<'_>) -> Result<(), String> {
         let logins = self
             .logins
             .as_ref()
             .ok_or("This node cannot verify tokens.")?;
         let region = &self.config.owner.region;
-        let ways = ways(&self.catalog, asked.member)?;
+        let ways = ways(&self.catalog, requested.member)?;
         let names = gateway_names(
             self.catalog.view(),
             &logins.endpoint_names,
             self.config.engine_ip,
         );
-        let told = ways.told(
+        let reported = ways.token_hosts(
             region,
             logins.endpoint_address,
             &names.map_err(|error| error.to_string())?,
         );
-        let told = told.iter().map(|(host, port)| format!("{host}:{port}"));
+        let reported = reported.iter().map(|(host, port)| format!("{host}:{port}"));
         let expected = Expected {
             audience: RDS,
-            user: asked.user,
+            user: requested.user,
             region,
-            authorities: &told.collect::<Vec<_>>(),
+            authorities: &reported.collect::<Vec<_>>(),
         };
-        (logins.check)(asked.token, &expected, &|account| {
+        (logins.check)(requested.token, &expected, &|account| {
             let id = &ways.resource_id;
-            let user = asked.user;
+            let user = requested.user;
             vec![Need::new(
                 "rds-db:connect",
                 format!("arn:aws:rds-db:{region}:{account}:dbuser:{id}/{user}"),

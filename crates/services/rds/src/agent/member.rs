@@ -261,7 +261,7 @@ impl Member {
     }
 
     /// Sends the member's status report to the catalog's leader with the next lease renewal, or at once if it is urgent.
-    pub(crate) fn tell(&mut self, report: MemberReport) {
+    pub(crate) fn send_report(&mut self, report: MemberReport) {
         let old = &self.report;
         let urgent = (report.engine, report.epoch) != (old.engine, old.epoch)
             || report.detail.is_some() != old.detail.is_some()

@@ -76,8 +76,8 @@ impl Quota {
             server,
             space,
             before: None,
-            told_at: None,
-            telling: JoinSet::new(),
+            reported_at: None,
+            event_writes: JoinSet::new(),
         };
         let mut tasks = JoinSet::new();
         tasks.spawn(watch.run());
@@ -91,9 +91,9 @@ struct Watch {
     server: Arc<dyn SqlServer>,
     space: watch::Receiver<TemporarySpace>,
     before: Option<TemporaryFiles>,
-    told_at: Option<Instant>,
+    reported_at: Option<Instant>,
     /// The tasks that write events, so that a slow catalog does not delay quota enforcement.
-    telling: JoinSet<()>,
+    event_writes: JoinSet<()>,
 }
 
 impl Watch {
@@ -102,7 +102,7 @@ impl Watch {
             let message = format!(
                 "The CPU and memory limits of the instance class do not apply, because {why}."
             );
-            self.tell(message, EventCategory::Notification);
+            self.emit_event(message, EventCategory::Notification);
         }
         let mut has_failed = false;
         while self.server.process().exit().is_none() {
@@ -135,8 +135,12 @@ impl Watch {
             return Ok(time_to_fill(left).max(thrift.clamp(REST_MIN, SLOW_REST)));
         }
         let ended = self.server.end_spilling_sessions(bytes_max).await?;
-        if ended > 0 && self.told_at.is_none_or(|at| at.elapsed() > EVENTS_APART) {
-            self.told_at = Some(Instant::now());
+        if ended > 0
+            && self
+                .reported_at
+                .is_none_or(|at| at.elapsed() > EVENTS_APART)
+        {
+            self.reported_at = Some(Instant::now());
             let place = if own.is_outgrown(before, files) {
                 "the DB instance's storage"
             } else {
@@ -146,18 +150,18 @@ impl Watch {
             let message = format!(
                 "Sessions were ended, because temporary files took {mib} MiB and {place} has no space for more."
             );
-            self.tell(message, EventCategory::LowStorage);
+            self.emit_event(message, EventCategory::LowStorage);
         }
         // Measure again, so that the ended sessions' last growth is not blamed on other sessions.
         self.before = Some(self.server.temporary_files().await?);
         Ok(REST_MIN)
     }
 
-    fn tell(&mut self, message: String, category: EventCategory) {
-        while self.telling.try_join_next().is_some() {}
+    fn emit_event(&mut self, message: String, category: EventCategory) {
+        while self.event_writes.try_join_next().is_some() {}
         let host = self.host.clone();
         let resource_id = self.resource_id.clone();
-        self.telling.spawn(async move {
+        self.event_writes.spawn(async move {
             if let Err(error) = write_event(&host, &resource_id, &message, category).await {
                 tracing::warn!(resource = %resource_id, %error, %message, "an event was not recorded");
             }
@@ -184,13 +188,13 @@ async fn write_event(
     );
     if category == EventCategory::Notification {
         let is_same =
-            |told: &Event| told.source_arn == event.source_arn && told.message == event.message;
+            |draft: &Event| draft.source_arn == event.source_arn && draft.message == event.message;
         if host
             .catalog
             .view()
             .list::<Event>()?
             .iter()
-            .any(|told| is_same(&told.record))
+            .any(|draft| is_same(&draft.record))
         {
             return Ok(());
         }

@@ -76,7 +76,7 @@ impl Member {
                 .await?;
             if let Some(wait) = wait {
                 assignment
-                    .tell(&self.host, &wait.to_string(), EventCategory::Backup)
+                    .emit_event(&self.host, &wait.to_string(), EventCategory::Backup)
                     .await?;
             }
         }
@@ -220,7 +220,7 @@ impl Member {
             let mut snapshot = stored.record.clone();
             let word = snapshot.word();
             snapshot.object.clone_from(&object);
-            let told = if let Some(why) = &why {
+            let reported = if let Some(why) = &why {
                 snapshot.failures += 1;
                 let is_over = snapshot.failures >= FAILURES_MAX;
                 is_over.then(|| {
@@ -235,7 +235,7 @@ impl Member {
                 Some((format!("{word} snapshot created"), EventCategory::Creation))
             };
             let mut txn = Txn::new().replace(&stored, &snapshot);
-            if let Some((message, category)) = told.filter(|_| snapshot.replica.is_none()) {
+            if let Some((message, category)) = reported.filter(|_| snapshot.replica.is_none()) {
                 let owner = &self.host.config.owner;
                 let now = UnixMillis::now();
                 let (event_id, event) = instance_snapshot_event(now, owner, id, &message, category);

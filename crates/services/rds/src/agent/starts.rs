@@ -115,7 +115,7 @@ impl Member {
             tracing::warn!(instance = %assignment.id(), %trouble, "parameters are left out");
             if self.speaks_for(assignment) {
                 assignment
-                    .tell(&self.host, &trouble, EventCategory::Failure)
+                    .emit_event(&self.host, &trouble, EventCategory::Failure)
                     .await?;
             }
         }
@@ -173,8 +173,11 @@ impl Member {
             return;
         }
         let message = format!("The DB instance does not start: {}", error.reason());
-        let told = Some((message.as_str(), EventCategory::Failure));
-        if let Err(e) = self.set_state(&assignment, MemberState::Failed, told).await {
+        let event = Some((message.as_str(), EventCategory::Failure));
+        if let Err(e) = self
+            .set_state(&assignment, MemberState::Failed, event)
+            .await
+        {
             // The next failure retries the report.
             tracing::warn!(instance = %assignment.id(), error = %e, "a failure was not recorded");
         }

@@ -12,7 +12,7 @@ use crate::agent::driver::StepError;
 use crate::agent::hand_over::{receive_rest, send_rest};
 use crate::agent::member::Member;
 use crate::agent::starts::Start;
-use crate::agent::sync::StandbyLife;
+use crate::agent::sync::StandbyIncarnation;
 use crate::decide::lifecycle::may_forget_copies;
 use crate::decide::member::{MemberFacts, MemberStep, UpstreamFacts};
 use crate::model::{
@@ -88,7 +88,7 @@ impl Member {
                 return Ok(Progress::Waiting);
             }
             MemberStep::Resume => self.mark(assignment, &facts.own, MemberRole::Primary)?,
-            MemberStep::Rebuild => drop(self.begin_another_life(assignment).await?),
+            MemberStep::Rebuild => drop(self.begin_incarnation(assignment).await?),
             MemberStep::Found => {
                 self.set_state(assignment, MemberState::Building, None)
                     .await?
@@ -252,8 +252,11 @@ impl Member {
     }
 
     /// Reports that a standby's or replica's data is being built.
-    pub(super) async fn tell_building(&mut self, assignment: &Assignment) -> Result<(), StepError> {
-        self.tell(MemberReport {
+    pub(super) async fn report_building(
+        &mut self,
+        assignment: &Assignment,
+    ) -> Result<(), StepError> {
+        self.send_report(MemberReport {
             engine: EngineState::Building,
             streaming: false,
             ..self.report.clone()
@@ -296,7 +299,7 @@ impl Member {
         // After the catalog write above, an interrupted upgrade can no longer commit.
         self.paths.discard_upgrade()?;
         self.report_state(EngineState::Starting, facts, None);
-        let waits_for = StandbyLife::of(topology).filter(|_| topology.in_sync);
+        let waits_for = StandbyIncarnation::of(topology).filter(|_| topology.in_sync);
         let fenced = waits_for.is_some();
         let name = waits_for.as_ref().map(|standby| standby.name.clone());
         self.start_engine(assignment, None, name, fenced).await?;
@@ -396,7 +399,7 @@ impl Member {
         &self,
         assignment: &Assignment,
         state: MemberState,
-        told: Option<(&str, EventCategory)>,
+        event: Option<(&str, EventCategory)>,
     ) -> Result<(), StepError> {
         let node = self.host.config.node.clone();
         let known = assignment
@@ -409,7 +412,7 @@ impl Member {
             return Ok(());
         }
         assignment
-            .change(&self.host, told, |instance| {
+            .change(&self.host, event, |instance| {
                 instance.topology.set_state(&node, state, UnixMillis::now());
             })
             .await
@@ -421,7 +424,7 @@ impl Member {
         facts: &MemberFacts,
         detail: Option<&str>,
     ) {
-        self.tell(MemberReport {
+        self.send_report(MemberReport {
             engine,
             epoch: facts.own.epoch,
             streaming: false,

@@ -64,9 +64,9 @@ pub(crate) struct DataWatch {
     pub(crate) temporary_space: watch::Sender<TemporarySpace>,
     /// When binary logs were last compared with the free storage, and whether users were told of a removal.
     pub(crate) logs_checked_at: Option<Instant>,
-    pub(crate) has_told_purge: bool,
+    pub(crate) has_reported_purge: bool,
     /// When clients were last made read-only, by PostgreSQL's clock.
-    pub(crate) told_at: Option<String>,
+    pub(crate) read_only_at: Option<String>,
 }
 
 impl Drop for DataWatch {

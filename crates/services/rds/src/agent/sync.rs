@@ -28,16 +28,16 @@ const UNSEEN_MAX: Duration = Duration::from_millis(500);
 
 /// One incarnation of a standby: a fresh copy starts another.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct StandbyLife {
+pub(crate) struct StandbyIncarnation {
     /// The standby's `application_name` in PostgreSQL.
     pub(crate) name: String,
     incarnation: u32,
 }
 
-impl StandbyLife {
+impl StandbyIncarnation {
     /// The standby that a topology has, if it has one.
-    pub(crate) fn of(topology: &Topology) -> Option<StandbyLife> {
-        topology.standby().map(|(node, member)| StandbyLife {
+    pub(crate) fn of(topology: &Topology) -> Option<StandbyIncarnation> {
+        topology.standby().map(|(node, member)| StandbyIncarnation {
             name: application_name(node),
             incarnation: member.incarnation,
         })
@@ -59,7 +59,7 @@ pub(crate) struct Seen {
 #[derive(Debug, Default)]
 pub(crate) struct SyncWatch {
     /// The standby that the engine waits for.
-    pub(crate) waits_for: Option<StandbyLife>,
+    pub(crate) waits_for: Option<StandbyIncarnation>,
     /// Whether an in-sync declaration was sent to the catalog, and has not been withdrawn since.
     declared: bool,
     pub(crate) progress: Option<u64>,
@@ -99,7 +99,7 @@ impl Member {
         seen: Seen,
     ) -> Result<bool, StepError> {
         let topology = &assignment.instance().topology;
-        let standby = StandbyLife::of(topology);
+        let standby = StandbyIncarnation::of(topology);
         let now = Instant::now();
         self.sync.see(seen, now);
         // The engine may still wait for a replaced standby. That says nothing about whether the new standby is in sync.
@@ -169,7 +169,7 @@ impl Member {
 
     async fn start_waiting(
         &mut self,
-        standby: StandbyLife,
+        standby: StandbyIncarnation,
         is_promised: bool,
     ) -> Result<(), EngineError> {
         let Some(engine) = &self.engine else {
@@ -216,18 +216,18 @@ impl Member {
                 crate::model::EventCategory::Notification,
             )
         };
-        let told = assignment
+        let reported = assignment
             .instance()
             .settings
             .multi_az
             .then_some((message, category));
         assignment
-            .write(&self.host, told, !in_sync, |instance| {
+            .write(&self.host, reported, !in_sync, |instance| {
                 let topology = &mut instance.topology;
                 match seen.standby() {
                     Some((standby, member)) if in_sync => {
-                        let life = (standby, member.incarnation);
-                        topology.declare_in_sync(&node, seen.epoch, life);
+                        let incarnation = (standby, member.incarnation);
+                        topology.declare_in_sync(&node, seen.epoch, incarnation);
                     }
                     _ => topology.withdraw_in_sync(seen.epoch),
                 }

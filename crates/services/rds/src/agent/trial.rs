@@ -133,7 +133,7 @@ fn compared(comparison: &Comparison, sums: Result<&TakenChecksums, &str>) -> Str
     if let Err(why) = sums {
         return format!("It was not compared with checksums of the source: {why}");
     }
-    let share = if comparison.is_whole {
+    let share = if comparison.is_complete {
         "all"
     } else {
         "this turn's share"

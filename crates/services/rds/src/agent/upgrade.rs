@@ -66,9 +66,9 @@ impl Member {
         match wanted.stage {
             UpgradeStage::Checking => {
                 let message = "The pre-check finished for the DB engine version upgrade.";
-                let told = Some((message, EventCategory::Maintenance));
+                let event = Some((message, EventCategory::Maintenance));
                 assignment
-                    .change(&self.host, told, |instance| {
+                    .change(&self.host, event, |instance| {
                         if let Some(upgrade) = &mut instance.upgrade {
                             upgrade.stage = UpgradeStage::Checked;
                         }
@@ -132,7 +132,7 @@ impl Member {
             upgrading.before_stop().await?;
         }
         assignment
-            .tell(&self.host, message, EventCategory::Maintenance)
+            .emit_event(&self.host, message, EventCategory::Maintenance)
             .await?;
         self.end_engine(StopMode::Fast).await;
         if let Some(upgrading) = &mut self.upgrading {
@@ -148,7 +148,7 @@ impl Member {
         facts: &MemberFacts,
     ) -> Result<Progress, StepError> {
         if assignment.upgraded_source(Role::Primary).is_some() {
-            self.tell_building(assignment).await?;
+            self.report_building(assignment).await?;
             return self.upgrade_replica(assignment).await;
         }
         self.report_state(
@@ -205,9 +205,9 @@ impl Member {
         };
         marker.write(place, &self.host.account)?;
         let message = "The engine version upgrade finished.";
-        let told = Some((message, EventCategory::Maintenance));
+        let event = Some((message, EventCategory::Maintenance));
         assignment
-            .change(&self.host, told, |instance| {
+            .change(&self.host, event, |instance| {
                 let mut next = instance.topology.clone();
                 next.upgrade(now);
                 let fits = next.epoch == topology.epoch
@@ -219,7 +219,7 @@ impl Member {
                 };
                 instance.topology = next;
                 instance.settings.engine_version = upgrade.to;
-                instance.settings.version_asked = upgrade.told;
+                instance.settings.version_asked = upgrade.reported;
                 instance.settings.parameter_group = upgrade.parameter_group;
                 instance.was_upgraded = instance.program().traits().is_renewed_after_upgrade;
             })
@@ -268,10 +268,10 @@ impl Member {
             settings.engine_version
         );
         tracing::warn!(instance = %assignment.id(), message);
-        let told = Some((message.as_str(), EventCategory::Failure));
+        let event = Some((message.as_str(), EventCategory::Failure));
         let epoch = assignment.instance().topology.epoch;
         assignment
-            .change(&self.host, told, |instance| {
+            .change(&self.host, event, |instance| {
                 if instance.topology.epoch != epoch {
                     // Another member is the primary now, and runs the upgrade itself.
                     return;

@@ -49,7 +49,7 @@ impl TakenVersion {
 
     /// The event's message and category when an engine runs another version than recorded. A newer one gets AWS's text for a minor
     /// upgrade. `subject` is as in `Database instance`.
-    pub fn told(&self, subject: &str) -> (String, EventCategory) {
+    pub fn event(&self, subject: &str) -> (String, EventCategory) {
         let TakenVersion { recorded, runs } = self;
         if version_key(runs) > version_key(recorded) {
             let message =
@@ -136,13 +136,13 @@ mod tests {
         let newer = TakenVersion::new(maria, "10.11.20");
         let runs = "8.0.mysql_aurora.3.mariadb.10.11.20";
         assert_eq!(newer.correction(maria), Some(runs));
-        let (message, category) = newer.told("Database cluster");
+        let (message, category) = newer.event("Database cluster");
         assert_eq!(category, EventCategory::Maintenance);
         assert_eq!(
             message,
             format!("Database cluster has been patched: source version {maria} => {runs}")
         );
-        let (message, category) = TakenVersion::new("15.18", "15.9").told("Database instance");
+        let (message, category) = TakenVersion::new("15.18", "15.9").event("Database instance");
         assert_eq!(category, EventCategory::Notification);
         assert!(message.contains("older than 15.18"), "{message}");
     }

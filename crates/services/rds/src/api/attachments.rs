@@ -23,7 +23,7 @@ pub(crate) enum Owner {
 
 /// `AddRoleToDBInstance` and `AddRoleToDBCluster`.
 pub(crate) async fn add_role(context: &Context<'_>, owner: Owner) -> Reply {
-    let (id, role) = asked_role(context, owner)?;
+    let (id, role) = requested_role(context, owner)?;
     change(context, owner, &id, |recorded, _| {
         if recorded.roles.iter().any(|other| {
             *other == role || (role.feature.is_some() && other.feature == role.feature)
@@ -44,7 +44,7 @@ pub(crate) async fn add_role(context: &Context<'_>, owner: Owner) -> Reply {
 
 /// `RemoveRoleFromDBInstance` and `RemoveRoleFromDBCluster`.
 pub(crate) async fn remove_role(context: &Context<'_>, owner: Owner) -> Reply {
-    let (id, role) = asked_role(context, owner)?;
+    let (id, role) = requested_role(context, owner)?;
     change(context, owner, &id, |recorded, _| {
         let found = recorded.roles.iter().position(|other| *other == role);
         recorded.roles.remove(found.ok_or_else(|| match owner {
@@ -56,7 +56,7 @@ pub(crate) async fn remove_role(context: &Context<'_>, owner: Owner) -> Reply {
     .await
 }
 
-fn asked_role(context: &Context<'_>, owner: Owner) -> Result<(String, AssociatedRole)> {
+fn requested_role(context: &Context<'_>, owner: Owner) -> Result<(String, AssociatedRole)> {
     let id = context
         .params
         .required(&format!("DB{owner:?}Identifier"))?

@@ -154,8 +154,8 @@ pub(crate) async fn source(
     let named = params.text("SourceDBInstanceIdentifier");
     let resource_id = params.text("SourceDbiResourceId");
     let arn = params.text("SourceDBInstanceAutomatedBackupsArn");
-    let mut asked = [named, resource_id, arn].into_iter().flatten();
-    let (Some(name), None) = (asked.next(), asked.next()) else {
+    let mut requested = [named, resource_id, arn].into_iter().flatten();
+    let (Some(name), None) = (requested.next(), requested.next()) else {
         return refused(
             "Either SourceDBInstanceIdentifier, SourceDbiResourceId or SourceDBInstanceAutomatedBackupsArn must be \
              specified.",
@@ -201,13 +201,13 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let filters = Filters::read(params, &FILTERS)?;
     let fleet = Fleet::read(context).await?;
     let backups = Backups::read(context).await?;
-    let mut shown = sources(&fleet, &backups);
+    let mut listed = sources(&fleet, &backups);
     let instance = params
         .text("DBInstanceIdentifier")
         .map(|name| id_of(context, name));
     let resource_id = params.text("DbiResourceId");
     let arn = params.text("DBInstanceAutomatedBackupsArn");
-    shown.retain(|source| {
+    listed.retain(|source| {
         source.settings.backup_retention_days > 0
             && cluster_named(&source.id).is_none()
             && instance.as_ref().is_none_or(|id| *id == source.id)
@@ -219,10 +219,10 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
                 _ => source.resource_id.eq_ignore_ascii_case(value),
             })
     });
-    if let Some(asked) = resource_id.or(arn).filter(|_| shown.is_empty()) {
-        return Err(RdsError::AutomatedBackupNotFound(asked.to_owned()));
+    if let Some(requested) = resource_id.or(arn).filter(|_| listed.is_empty()) {
+        return Err(RdsError::AutomatedBackupNotFound(requested.to_owned()));
     }
-    let page = page.cut(shown, |source| source.resource_id.clone());
+    let page = page.cut(listed, |source| source.resource_id.clone());
     Ok(page.into_result("DBInstanceAutomatedBackups", |source| {
         element(
             context,
@@ -332,40 +332,40 @@ fn element(
 /// `DeleteDBInstanceAutomatedBackup`: of an instance that is gone.
 pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     let params = &context.params;
-    let asked = params
+    let requested = params
         .text("DbiResourceId")
         .or(params.text("DBInstanceAutomatedBackupsArn"));
-    let asked = asked.ok_or_else(|| {
+    let requested = requested.ok_or_else(|| {
         RdsError::InvalidCombination(String::from(
             "Either DbiResourceId or DBInstanceAutomatedBackupsArn must be specified.",
         ))
     })?;
-    let is_arn = asked.parse::<Arn>().is_ok();
+    let is_arn = requested.parse::<Arn>().is_ok();
     retry(|| async {
         let fleet = Fleet::read(context).await?;
         let backups = Backups::read(context).await?;
         let mut sources = sources(&fleet, &backups).into_iter();
         let source = sources.find(|source| match is_arn {
-            true => arn_of(context, source) == asked,
-            false => source.resource_id.eq_ignore_ascii_case(asked),
+            true => arn_of(context, source) == requested,
+            false => source.resource_id.eq_ignore_ascii_case(requested),
         });
         let stored = source
             .as_ref()
             .and_then(|source| backups.log(&source.resource_id));
         let (Some(source), Some(stored)) = (&source, stored) else {
-            return Err(RdsError::AutomatedBackupNotFound(asked.to_owned()));
+            return Err(RdsError::AutomatedBackupNotFound(requested.to_owned()));
         };
         if source.is_there || is_replicated(&fleet, source) {
             return Err(RdsError::InvalidAutomatedBackupState(source.id.clone()));
         }
-        let shown = element(context, &fleet, &backups, source, "deleting");
+        let view = element(context, &fleet, &backups, source, "deleting");
         let record = InstanceBackup {
             retained: None,
             ..stored.record.clone()
         };
         let txn = Txn::new().replace(stored, &record);
         context.commit(txn).await?;
-        Ok(vec![shown])
+        Ok(vec![view])
     })
     .await
 }

@@ -14,10 +14,10 @@ pub(crate) fn describe(context: &Context<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
     Filters::read(&context.params, &[])?;
     let own = &context.region.ca_identifier;
-    if let Some(asked) = context.params.text("CertificateIdentifier")
-        && asked != own
+    if let Some(requested) = context.params.text("CertificateIdentifier")
+        && requested != own
     {
-        return Err(RdsError::CertificateNotFound(asked.to_owned()));
+        return Err(RdsError::CertificateNotFound(requested.to_owned()));
     }
     let page = page.cut(vec![own], |name| (*name).clone());
     Ok(page.into_result("Certificates", |name| {

@@ -108,10 +108,10 @@ impl Context<'_> {
     }
 
     /// Reserves a port for an endpoint: the one asked for when it is free, else another one.
-    pub(crate) fn reserve_port(&self, asked: u16) -> Result<EndpointAddress> {
-        self.region.ports.reserve(asked.into()).ok_or_else(|| {
+    pub(crate) fn reserve_port(&self, requested: u16) -> Result<EndpointAddress> {
+        self.region.ports.reserve(requested.into()).ok_or_else(|| {
             RdsError::InsufficientCapacity(format!(
-                "Port {asked} is in use, and so is every port of the range for endpoints. Delete an instance or widen the range."
+                "Port {requested} is in use, and so is every port of the range for endpoints. Delete an instance or widen the range."
             ))
         })
     }

@@ -28,7 +28,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let page = PageRequest::read(params)?;
     let period = read_period(params, UnixMillis::now())?;
     let source_type = params.text("SourceType");
-    if let Some(unknown) = source_type.filter(|asked| !SOURCE_TYPES.contains(asked)) {
+    if let Some(unknown) = source_type.filter(|requested| !SOURCE_TYPES.contains(requested)) {
         return invalid(format!("Invalid source type: {unknown}"));
     }
     let source_id = params.text("SourceIdentifier").map(str::to_ascii_lowercase);
@@ -40,10 +40,10 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     events.retain(|Stored { record: event, .. }| {
         let category = |c: &EventCategory| categories.contains(&category_word(*c));
         period.contains(&event.at)
-            && source_type.is_none_or(|asked| asked == source_word(event.source))
+            && source_type.is_none_or(|requested| requested == source_word(event.source))
             && source_id
                 .as_ref()
-                .is_none_or(|asked| *asked == event.source_id)
+                .is_none_or(|requested| *requested == event.source_id)
             && (categories.is_empty() || event.categories.iter().any(category))
     });
     let page = page.cut(events, |event| event.id.clone());

@@ -60,14 +60,14 @@ const CATEGORIES: [(&str, &[&str]); 6] = [
 /// `DescribeEventCategories`.
 pub(crate) fn describe_categories(context: &Context<'_>) -> Reply {
     Filters::read(&context.params, &[])?;
-    let asked = context.params.text("SourceType");
-    asked.map(categories_of).transpose()?;
-    let shown = CATEGORIES
+    let requested = context.params.text("SourceType");
+    requested.map(categories_of).transpose()?;
+    let view = CATEGORIES
         .iter()
-        .filter(|(source, _)| asked.is_none_or(|asked| asked == *source));
+        .filter(|(source, _)| requested.is_none_or(|requested| requested == *source));
     Ok(vec![Element::list(
         "EventCategoriesMapList",
-        shown,
+        view,
         |(source, categories)| {
             Element::new("EventCategoriesMap")
                 .field("SourceType", source)
@@ -140,8 +140,8 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     retry(|| async {
         let stored = find(context, context.params.required(NAME)?).await?;
         context.commit(Txn::new().remove(&stored)).await?;
-        let shown = element(context, &stored.id, &stored.record, "deleting");
-        Ok(vec![shown])
+        let view = element(context, &stored.id, &stored.record, "deleting");
+        Ok(vec![view])
     })
     .await
 }

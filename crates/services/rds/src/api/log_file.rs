@@ -19,8 +19,8 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     Filters::read(params, &[])?;
     let contains = params.text("FilenameContains").unwrap_or_default();
     let number = |name| -> Result<Option<u64>> {
-        let asked = params.integer(name)?;
-        Ok(asked.and_then(|asked| u64::try_from(asked).ok()))
+        let requested = params.integer(name)?;
+        Ok(requested.and_then(|requested| u64::try_from(requested).ok()))
     };
     let since = number("FileLastWritten")?.map(UnixMillis);
     let larger_than = number("FileSize")?;
@@ -67,11 +67,11 @@ pub(crate) async fn download(context: &Context<'_>) -> Reply {
     }
 }
 
-fn lines(asked: i64) -> Result<u32> {
-    let lines = u32::try_from(asked).ok().filter(|lines| *lines > 0);
+fn lines(requested: i64) -> Result<u32> {
+    let lines = u32::try_from(requested).ok().filter(|lines| *lines > 0);
     lines.ok_or_else(|| {
         RdsError::InvalidValue(format!(
-            "Invalid value {asked} for NumberOfLines. Must be a positive number."
+            "Invalid value {requested} for NumberOfLines. Must be a positive number."
         ))
     })
 }
@@ -108,8 +108,8 @@ async fn ask(context: &Context<'_>, piece: Option<LogPiece>) -> Result<LogAnswer
         });
     };
     let question = LogQuestion { owner, piece };
-    let asked = context.region.logs.ask(&node, question).await;
-    asked.map_err(|why| {
+    let reply = context.region.logs.ask(&node, question).await;
+    reply.map_err(|why| {
         RdsError::NodeOutOfReach(format!(
             "The log files of DB instance {id} cannot be fetched from node {node}: {why}"
         ))

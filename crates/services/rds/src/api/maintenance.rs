@@ -61,14 +61,14 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         .map(|arn| id_of(context, arn));
     let hosts: Vec<Stored<Host>> = context.list().await?;
     let fleet = Fleet::read(context).await?;
-    let shown = fleet.instances.iter().filter(|instance| {
+    let view = fleet.instances.iter().filter(|instance| {
         resource.as_ref().is_none_or(|id| *id == instance.id)
             && filters.pass(|name, value| {
                 name == "db-instance-id" && instance.id == id_of(context, value)
             })
     });
-    let shown = shown.filter_map(|i| Some((i.id.clone(), offered(&i.record, &hosts)?)));
-    let page = page.cut(shown.collect(), |(id, _)| id.clone());
+    let view = view.filter_map(|i| Some((i.id.clone(), offered(&i.record, &hosts)?)));
+    let page = page.cut(view.collect(), |(id, _)| id.clone());
     Ok(
         page.into_result("PendingMaintenanceActions", |(id, offered)| {
             element(context, &id, &offered)
@@ -115,8 +115,8 @@ pub(crate) async fn apply(context: &Context<'_>) -> Reply {
         context
             .commit(Txn::new().replace(stored, &instance))
             .await?;
-        let told = offered(&instance, &hosts).unwrap_or(found);
-        Ok(vec![element(context, &stored.id, &told)])
+        let reported = offered(&instance, &hosts).unwrap_or(found);
+        Ok(vec![element(context, &stored.id, &reported)])
     })
     .await
 }

@@ -18,7 +18,7 @@ pub(crate) struct NewSecret {
 
 impl NewSecret {
     /// Creates the secret if the request for a new `db` or `cluster` asks for a managed password.
-    pub(crate) fn asked(
+    pub(crate) fn requested(
         context: &Context<'_>,
         kind: &str,
         username: &str,
@@ -75,7 +75,7 @@ enum Edit {
 
 impl MasterChange {
     /// Reads the requested change. `secret` is the current secret; `kind` and `username` are for a new one.
-    pub(crate) async fn asked(
+    pub(crate) async fn requested(
         context: &Context<'_>,
         secret: Option<&String>,
         (kind, username): (&str, &str),
@@ -87,7 +87,7 @@ impl MasterChange {
         let names_one = params.text("MasterUserPassword").is_some();
         match secret {
             None if managed == Some(true) => {
-                let new = NewSecret::asked(context, kind, username)?.ok_or_else(both)?;
+                let new = NewSecret::requested(context, kind, username)?.ok_or_else(both)?;
                 Ok(MasterChange {
                     verifier: Some(new.verifier(program)),
                     secret: Some(new.id.clone()),

@@ -23,15 +23,16 @@ pub(crate) async fn require_current_nodes(context: &Context<'_>) -> Result<()> {
 pub(crate) async fn later_version(
     context: &Context<'_>,
     engine: &str,
-    (current, told): (&str, &str),
-    asked: Option<&str>,
+    (current, reported): (&str, &str),
+    requested: Option<&str>,
 ) -> Result<Option<Target>> {
-    let Some(asked) = asked.filter(|asked| !matches_version(current, asked) && *asked != told)
+    let Some(requested) = requested
+        .filter(|requested| !matches_version(current, requested) && *requested != reported)
     else {
         return Ok(None);
     };
     let engines = Engines::read(context).await?;
-    let later = target(&engines, engine, (current, told), asked, true)?;
+    let later = target(&engines, engine, (current, reported), requested, true)?;
     // Hosts need the source's version too, because it opens the restored data before the upgrade.
     engines.check_capacity(context, current, None, false)?;
     require_current_nodes(context).await?;

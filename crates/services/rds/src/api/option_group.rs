@@ -33,7 +33,7 @@ pub(crate) fn of_settings(settings: &Settings) -> String {
 
 /// The option group that a request names for an instance of this engine and version, or `before` if it names none. None stands for
 /// the default group.
-pub(crate) async fn asked(
+pub(crate) async fn requested(
     context: &Context<'_>,
     engine: &str,
     engine_version: &str,
@@ -143,10 +143,10 @@ pub(crate) async fn describe_options(context: &Context<'_>) -> Reply {
     let params = &context.params;
     PageRequest::read(params)?;
     let engine = check::engine(params.required("EngineName")?)?;
-    let asked = params.text("MajorEngineVersion");
+    let requested = params.text("MajorEngineVersion");
     let engines = Engines::read(context).await?;
     let majors = majors(&engines, engine).into_iter();
-    let majors = majors.filter(|major| asked.is_none_or(|asked| asked == *major));
+    let majors = majors.filter(|major| requested.is_none_or(|requested| requested == *major));
     let settings = |major: &str| audit_settings(engine.program_of(major));
     let majors = majors.filter(|major| !settings(major).is_empty());
     let options = Element::list("OptionGroupOptions", majors, |major| {

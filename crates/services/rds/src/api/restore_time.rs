@@ -7,7 +7,7 @@ use quorate_wire::query::Params;
 use crate::api::{RdsError, Result, invalid};
 
 /// The point in time in the parameter `name`; none means the latest.
-pub(crate) fn asked(params: &Params<'_>, name: &str) -> Result<Option<UnixMillis>> {
+pub(crate) fn requested(params: &Params<'_>, name: &str) -> Result<Option<UnixMillis>> {
     let latest = params.flag("UseLatestRestorableTime")?;
     match (params.text(name), latest) {
         (Some(_), true) => Err(RdsError::InvalidCombination(format!(

@@ -27,12 +27,12 @@ impl QueryApi for RdsApi {
         &region.name
     }
 
-    async fn perform(asked: QueryCall<'_, RdsRegion>) -> Reply {
-        dispatch(asked.action, &context(asked)).await
+    async fn perform(request: QueryCall<'_, RdsRegion>) -> Reply {
+        dispatch(request.action, &context(request)).await
     }
 
-    async fn needs(asked: QueryCall<'_, RdsRegion>, depth: Depth) -> Result<Vec<Need>, RdsError> {
-        permissions::needs(&context(asked), depth).await
+    async fn needs(request: QueryCall<'_, RdsRegion>, depth: Depth) -> Result<Vec<Need>, RdsError> {
+        permissions::needs(&context(request), depth).await
     }
 
     fn wire(error: &RdsError) -> (StatusCode, &'static str) {
@@ -40,16 +40,16 @@ impl QueryApi for RdsApi {
     }
 }
 
-fn context(asked: QueryCall<'_, RdsRegion>) -> Context<'_> {
+fn context(request: QueryCall<'_, RdsRegion>) -> Context<'_> {
     Context {
-        region: asked.region,
-        account: asked.account,
-        called: asked.host,
+        region: request.region,
+        account: request.account,
+        called: request.host,
         request: Request {
-            action: asked.action,
-            params: asked.params.clone(),
+            action: request.action,
+            params: request.params.clone(),
         },
-        params: asked.params,
+        params: request.params,
         of_cluster: false,
     }
 }

@@ -96,7 +96,7 @@ impl DeploymentController {
                 let arn = |name| format!("arn:aws:rds:{}:{}:{}:{name}", self.owner.region, self.owner.account, blue.kind());
                 (record.blue.arn, record.green.arn) = (arn(old_name.as_str()), arn(blue.name()));
                 let news = format!("Switchover completed. The former blue side is {old_name}, and is read-only.");
-                return Ok(Some(pair.tell(&self.owner, txn.replace(&pair.stored, &record), &news)));
+                return Ok(Some(pair.add_event(&self.owner, txn.replace(&pair.stored, &record), &news)));
             }
             _ => {}
         }

@@ -136,12 +136,12 @@ impl Pair {
         };
         Ok(news
             .iter()
-            .fold(txn, |txn, news| self.tell(owner, txn, news))
+            .fold(txn, |txn, news| self.add_event(owner, txn, news))
             .replace(&self.stored, &next.stored.record))
     }
 
     /// Adds an event about the blue/green deployment to the transaction, under the blue side's name, which applications use.
-    pub(super) fn tell(&self, owner: &ResourceOwner, txn: Txn, news: &str) -> Txn {
+    pub(super) fn add_event(&self, owner: &ResourceOwner, txn: Txn, news: &str) -> Txn {
         let Some(blue) = &self.blue else { return txn };
         let event = if matches!(blue, Side::Instance(_)) {
             instance_event

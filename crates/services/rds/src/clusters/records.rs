@@ -188,7 +188,7 @@ pub fn upgraded(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
         .is_renewed_after_upgrade;
     record.serving = None;
     record.settings.engine_version = major.to;
-    record.settings.version_asked = major.told;
+    record.settings.version_asked = major.reported;
     record.settings.parameter_group = major.parameter_group;
     for member in record.members.values_mut() {
         if let Some(group) = &member_group {

@@ -33,7 +33,7 @@ pub(super) fn plan_notices(world: &World, notices: &[Stored<ArchiveNotice>]) -> 
             {
                 let message =
                     format!("Node {node} can use the archive for automated backups again");
-                tell(world, txn, resource, &message, EventCategory::Recovery)
+                add_event(world, txn, resource, &message, EventCategory::Recovery)
             }
             Some(_) if is_known => continue,
             _ => txn,
@@ -53,7 +53,7 @@ pub(super) fn plan_notices(world: &World, notices: &[Stored<ArchiveNotice>]) -> 
     plans.extend(untold.into_iter().map(|(resource_id, resource)| {
         let txn = Txn::new().insert(resource_id, &notice);
         Plan {
-            txn: tell(world, txn, resource, &message, EventCategory::Failure),
+            txn: add_event(world, txn, resource, &message, EventCategory::Failure),
             what: format!("{resource_id}: {message}"),
         }
     }));
@@ -78,7 +78,7 @@ fn backed_up(world: &World) -> BTreeMap<&str, BackedUp<'_>> {
     instances.chain(clusters).collect()
 }
 
-fn tell(
+fn add_event(
     world: &World,
     txn: Txn,
     resource: BackedUp<'_>,

@@ -315,7 +315,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_instance_goes_with_its_last_snapshot_and_stays_without_it() {
-        for (taken, desired, shown) in [
+        for (taken, desired, view) in [
             (
                 SnapshotStatus::Available,
                 Desired::Deleted,
@@ -337,7 +337,7 @@ mod tests {
             let plan = plan_instance(&world, world.instances.iter().next().unwrap());
             carry_out(&region, plan.into_iter().collect()).await;
             let instance = region.instance("one").await;
-            assert_eq!((instance.desired, instance.status), (desired, shown));
+            assert_eq!((instance.desired, instance.status), (desired, view));
             assert_eq!(instance.final_snapshot, None);
         }
     }

@@ -119,9 +119,9 @@ fn plan_change_over(
         "The {subject} has moved to another host in {}",
         successor.zone()
     );
-    let told = [(message.as_str(), EventCategory::Notification)];
+    let events = [(message.as_str(), EventCategory::Notification)];
     let what = format!("{successor} succeeds {outgoing}");
-    let mut plan = change(world, stored, &record, &told, &what);
+    let mut plan = change(world, stored, &record, &events, &what);
     if is_replica {
         let endpoint = closed_endpoint(&record);
         plan.txn = plan.txn.put(&member_endpoint_id(&stored.id), &endpoint);

@@ -62,7 +62,7 @@ impl KeyLockController {
         }
         let id = stored.id.as_str();
         let txn = change_endpoints(Txn::new(), Some((id, &stored.record)), Some((id, &record)));
-        let txn = self.tell_instance(txn.replace(stored, &record), id, key_lock);
+        let txn = self.add_instance_event(txn.replace(stored, &record), id, key_lock);
         Some(Plan {
             txn,
             what: format!("{id}: follows its key ({step:?})"),
@@ -88,17 +88,16 @@ impl KeyLockController {
         let (message, category) = event_of(key_lock, &format!("cluster {}", stored.id));
         let (id, event) = cluster_event(UnixMillis::now(), &self.0, &stored.id, &message, category);
         let txn = records::change(stored, &record).put(&id, &event);
-        let txn = record
-            .members
-            .keys()
-            .fold(txn, |txn, member| self.tell_instance(txn, member, key_lock));
+        let txn = record.members.keys().fold(txn, |txn, member| {
+            self.add_instance_event(txn, member, key_lock)
+        });
         Some(Plan {
             txn,
             what: format!("cluster {}: follows its key ({step:?})", stored.id),
         })
     }
 
-    fn tell_instance(&self, txn: Txn, instance: &str, lock: Option<KeyLock>) -> Txn {
+    fn add_instance_event(&self, txn: Txn, instance: &str, lock: Option<KeyLock>) -> Txn {
         let (message, category) = event_of(lock, &format!("instance {}", reported_name(instance)));
         let (id, event) = instance_event(UnixMillis::now(), &self.0, instance, &message, category);
         txn.put(&id, &event)

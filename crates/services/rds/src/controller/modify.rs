@@ -162,18 +162,18 @@ fn take(
         settings.allocated_storage_gib = size;
         record.storage.grown_at = Some(world.now);
     }
-    let asked = pending.endpoint.unwrap_or(record.endpoint);
+    let requested = pending.endpoint.unwrap_or(record.endpoint);
     // Another endpoint may have claimed this address since the port change was requested.
     let claimed = world
         .ports
-        .claim(Txn::new(), asked, &member_endpoint_id(&stored.id));
-    let at = claimed.as_ref().map_or(record.endpoint, |_| asked);
+        .claim(Txn::new(), requested, &member_endpoint_id(&stored.id));
+    let at = claimed.as_ref().map_or(record.endpoint, |_| requested);
     let moved = at != record.endpoint;
     record.endpoint = at;
     if moved {
         record.settings.port_asked = at.port;
     }
-    let told = [(
+    let events = [(
         "Applying modification to the DB instance",
         EventCategory::ConfigurationChange,
     )];
@@ -184,13 +184,16 @@ fn take(
             rename(world, stored, record, &new_id)
         };
     }
-    let kept = format!("The DB instance keeps its port: {} is in use", asked.port);
+    let kept = format!(
+        "The DB instance keeps its port: {} is in use",
+        requested.port
+    );
     let kept = (kept.as_str(), EventCategory::Notification);
-    let told: Vec<_> = told
+    let events: Vec<_> = events
         .into_iter()
-        .chain((at != asked).then_some(kept))
+        .chain((at != requested).then_some(kept))
         .collect();
-    let mut plan = change(world, stored, &record, &told, "modification accepted");
+    let mut plan = change(world, stored, &record, &events, "modification accepted");
     if moved {
         let endpoint = moved_endpoint(world, stored, &record);
         plan.txn = plan.txn.put(&member_endpoint_id(&stored.id), &endpoint);
@@ -224,8 +227,8 @@ pub(super) fn moved_endpoint(
 /// Cancels a pending rename, because another resource has taken the name since it was requested.
 fn keep_name(world: &World, stored: &Stored<Instance>, record: &Instance, new_id: &str) -> Plan {
     let message = format!("The DB instance keeps its name: {new_id} is in use");
-    let told = [(message.as_str(), EventCategory::Notification)];
-    let mut plan = change(world, stored, record, &told, "not renamed");
+    let events = [(message.as_str(), EventCategory::Notification)];
+    let mut plan = change(world, stored, record, &events, "not renamed");
     if record.endpoint != stored.record.endpoint {
         let endpoint = moved_endpoint(world, stored, record);
         plan.txn = plan.txn.put(&member_endpoint_id(&stored.id), &endpoint);

@@ -73,8 +73,8 @@ fn order_patch(world: &World, stored: &Stored<Instance>, version: String, messag
     let mut record = stored.record.clone();
     record.pending.engine_version = Some(version);
     record.pending.apply_now = true;
-    let told = [(message, EventCategory::Maintenance)];
-    change(world, stored, &record, &told, "a newer minor version")
+    let events = [(message, EventCategory::Maintenance)];
+    change(world, stored, &record, &events, "a newer minor version")
 }
 
 #[cfg(test)]

@@ -58,14 +58,14 @@ pub(crate) fn change(
     world: &World,
     stored: &Stored<Instance>,
     record: &Instance,
-    told: &[EventDraft<'_>],
+    events: &[EventDraft<'_>],
     what: &str,
 ) -> Plan {
     let before = (&*stored.id, &stored.record);
     let after = (&*stored.id, record);
     let txn = change_endpoints(Txn::new(), Some(before), Some(after));
     let mut txn = txn.replace(stored, record);
-    for (message, category) in told {
+    for (message, category) in events {
         let (id, event) = instance_event(
             world.now,
             &world.config.owner,
@@ -105,14 +105,14 @@ fn plan_primary(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     record.topology.primary = Some(node.clone());
     record.topology.place(&node, world.now);
     let notice = version_notice(&settings.engine_version, settings.reported_version());
-    let told = notice
+    let reported = notice
         .as_deref()
         .map(|notice| (notice, EventCategory::Notification));
     let mut plan = change(
         world,
         stored,
         &record,
-        told.as_slice(),
+        reported.as_slice(),
         &format!("primary placed on {node}"),
     );
     // Rewrite the source's record to wake its agent, which watches only that record, and must admit the replica before it can copy
@@ -192,12 +192,12 @@ fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
                 "The DB instance moves to another host"
             };
             let message = format!("{begins}: {reason}");
-            let told = [(message.as_str(), EventCategory::Failover)];
+            let events = [(message.as_str(), EventCategory::Failover)];
             let what = format!(
                 "{to} takes over from {primary} at epoch {}",
                 record.topology.epoch
             );
-            let mut plan = change(world, stored, &record, &told, &what);
+            let mut plan = change(world, stored, &record, &events, &what);
             plan.txn = plan
                 .txn
                 .put(&member_endpoint_id(&stored.id), &closed_endpoint(&record));
@@ -235,8 +235,8 @@ fn plan_last_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> 
                 _ => "The DB instance is not deleted: its final snapshot could not be taken",
             };
             record.status = Status::Available;
-            let told = [(message, EventCategory::Failure)];
-            Some(change(world, stored, &record, &told, message))
+            let events = [(message, EventCategory::Failure)];
+            Some(change(world, stored, &record, &events, message))
         }
     }
 }
@@ -276,11 +276,11 @@ fn plan_promotion(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     record.upgrade = None;
     record.status = Status::Modifying;
     record.topology.epoch = record.topology.epoch.next();
-    let told = [(
+    let events = [(
         "Promoted Read Replica to a standalone database instance",
         EventCategory::ReadReplica,
     )];
-    let mut plan = change(world, stored, &record, &told, "replica promoted");
+    let mut plan = change(world, stored, &record, &events, "replica promoted");
     plan.txn = plan
         .txn
         .put(&member_endpoint_id(&stored.id), &closed_endpoint(&record));
@@ -348,12 +348,12 @@ fn plan_standby(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
                 "The zone of the standby does not answer: a new standby is created in {}",
                 to.zone()
             );
-            let told = [(message.as_str(), EventCategory::Notification)];
+            let events = [(message.as_str(), EventCategory::Notification)];
             Some(change(
                 world,
                 stored,
                 &record,
-                &told,
+                &events,
                 &format!("standby moves from {away} to {to}"),
             ))
         }
@@ -382,12 +382,12 @@ fn plan_status(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     if next.to == Status::Available {
         record.status_detail = None;
     }
-    let told: Vec<EventDraft<'_>> = next.message.iter().map(|m| (*m, next.category)).collect();
+    let event: Vec<EventDraft<'_>> = next.message.iter().map(|m| (*m, next.category)).collect();
     Some(change(
         world,
         stored,
         &record,
-        &told,
+        &event,
         &format!("status {}", next.to),
     ))
 }

@@ -68,7 +68,7 @@ fn place(world: &World, stored: &Stored<Instance>, from: Option<&NodeId>, to: &N
     topology.place(to, world.now);
     topology.second = Some(to.clone());
     let message = format!("A reader is being recreated in {}", to.zone());
-    let told = from.map(|_| (message.as_str(), EventCategory::Notification));
+    let event = from.map(|_| (message.as_str(), EventCategory::Notification));
     let what = format!("second standby placed on {to}");
-    change(world, stored, &record, told.as_slice(), &what)
+    change(world, stored, &record, event.as_slice(), &what)
 }

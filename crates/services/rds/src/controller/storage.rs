@@ -41,7 +41,7 @@ pub(super) fn plan_storage(world: &World, stored: &Stored<Instance>) -> Option<P
     let mut record = instance.clone();
     let storage = &mut record.storage;
     let before = instance.settings.allocated_storage_gib;
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     match &step {
         StorageStep::Limit(size) => {
             storage.is_limit = true;
@@ -50,7 +50,7 @@ pub(super) fn plan_storage(world: &World, stored: &Stored<Instance>) -> Option<P
                     "The allocated storage was raised from {before} GiB to {size} GiB, because the DB instance's \
                      initial data did not fit"
                 );
-                told.push((message, EventCategory::ConfigurationChange));
+                reported.push((message, EventCategory::ConfigurationChange));
                 take_size(&mut record, *size);
             }
         }
@@ -60,7 +60,7 @@ pub(super) fn plan_storage(world: &World, stored: &Stored<Instance>) -> Option<P
                 let message = format!(
                     "The allocated storage was raised from {before} GiB to {size} GiB, because the DB instance's logs did not fit"
                 );
-                told.push((message, EventCategory::ConfigurationChange));
+                reported.push((message, EventCategory::ConfigurationChange));
                 take_size(&mut record, *size);
             }
         }
@@ -68,11 +68,11 @@ pub(super) fn plan_storage(world: &World, stored: &Stored<Instance>) -> Option<P
             storage.low_since = Some(world.now);
             let allocation = Allocation::of(instance, gib_bytes);
             let message = low(&stored.id, allocation, data.bytes.unwrap_or_default());
-            told.push((message, EventCategory::LowStorage));
+            reported.push((message, EventCategory::LowStorage));
             let logs = data
                 .log_bytes
                 .and_then(|bytes| held_logs(allocation, bytes));
-            told.extend(logs.map(|message| (message, EventCategory::LowStorage)));
+            reported.extend(logs.map(|message| (message, EventCategory::LowStorage)));
         }
         StorageStep::Ample => {
             storage.low_since = None;
@@ -80,7 +80,7 @@ pub(super) fn plan_storage(world: &World, stored: &Stored<Instance>) -> Option<P
         }
         StorageStep::Refuse(why) => {
             storage.growth_refused = Some(why.clone());
-            told.push((why.clone(), EventCategory::Failure));
+            reported.push((why.clone(), EventCategory::Failure));
         }
         StorageStep::Grow(size) => {
             storage.grown_at = Some(world.now);
@@ -88,14 +88,14 @@ pub(super) fn plan_storage(world: &World, stored: &Stored<Instance>) -> Option<P
             for began in ["Applying", "Finished applying"] {
                 let message =
                     format!("{began} autoscaling-initiated modification to allocated storage.");
-                told.push((message, EventCategory::ConfigurationChange));
+                reported.push((message, EventCategory::ConfigurationChange));
             }
             take_size(&mut record, *size);
         }
     }
-    let told: Vec<_> = told.iter().map(|(m, c)| (m.as_str(), *c)).collect();
+    let reported: Vec<_> = reported.iter().map(|(m, c)| (m.as_str(), *c)).collect();
     let what = format!("storage of {before} GiB: {step:?}");
-    Some(change(world, stored, &record, &told, &what))
+    Some(change(world, stored, &record, &reported, &what))
 }
 
 /// Sets the allocated storage. A pending size or an autoscaling maximum below it is dropped, because storage never shrinks.
@@ -103,7 +103,9 @@ fn take_size(record: &mut Instance, size: u32) {
     record.settings.allocated_storage_gib = size;
     let settings = &mut record.settings;
     let pending = &mut record.pending;
-    pending.allocated_storage_gib = pending.allocated_storage_gib.filter(|asked| *asked > size);
+    pending.allocated_storage_gib = pending
+        .allocated_storage_gib
+        .filter(|requested| *requested > size);
     settings.max_allocated_storage_gib = settings
         .max_allocated_storage_gib
         .filter(|most| *most >= size);
@@ -205,8 +207,8 @@ mod tests {
         );
         assert_eq!(instance.pending.allocated_storage_gib, None);
         let events = region.catalog.list::<Event>().await.unwrap();
-        let told = |part: &str| events.iter().any(|e| e.record.message.contains(part));
-        assert!(told("raised from 20 GiB to 40 GiB"));
+        let reported = |part: &str| events.iter().any(|e| e.record.message.contains(part));
+        assert!(reported("raised from 20 GiB to 40 GiB"));
     }
 
     #[tokio::test]

@@ -16,22 +16,23 @@ use crate::model::{EventCategory, Instance, Status};
 /// Has an instance that was just renamed or restored exchange addresses with the one that had its name.
 ///
 /// A new, empty instance does not take over the address: reusing a name does not mean that it replaces anything.
-pub(super) fn plan_succession(world: &World, heir: &Stored<Instance>) -> Option<Plan> {
-    let replaces = heir.record.status == Status::Renaming || heir.record.restore.is_some();
-    if !replaces || heir.record.cluster.is_some() {
+pub(super) fn plan_succession(world: &World, successor: &Stored<Instance>) -> Option<Plan> {
+    let replaces =
+        successor.record.status == Status::Renaming || successor.record.restore.is_some();
+    if !replaces || successor.record.cluster.is_some() {
         return None;
     }
     let had_the_name = |other: &&Stored<Instance>| {
         let record = &other.record;
         let former = other.record.former_name.as_ref();
-        other.id != heir.id
-            && former.is_some_and(|former| former.id == heir.id && former.at == record.endpoint)
+        other.id != successor.id
+            && former.is_some_and(|former| former.id == successor.id && former.at == record.endpoint)
             // Exchange addresses only if both instances requested the same port. Otherwise clients would need a new connection
             // string at AWS too.
-            && record.settings.port_asked == heir.record.settings.port_asked
+            && record.settings.port_asked == successor.record.settings.port_asked
     };
     let old = world.instances.iter().find(had_the_name)?;
-    let mut new_record = heir.record.clone();
+    let mut new_record = successor.record.clone();
     let mut old_record = old.record.clone();
     std::mem::swap(&mut new_record.endpoint, &mut old_record.endpoint);
     old_record.former_name = None;
@@ -39,23 +40,23 @@ pub(super) fn plan_succession(world: &World, heir: &Stored<Instance>) -> Option<
         "The DB instance has taken over the endpoint that {} had under this name",
         old.id
     );
-    let told = [(message.as_str(), EventCategory::Notification)];
+    let events = [(message.as_str(), EventCategory::Notification)];
     let mut plan = change(
         world,
-        heir,
+        successor,
         &new_record,
-        &told,
+        &events,
         "its name brings an address",
     );
     let message = format!(
         "The DB instance has a new endpoint: the old one belongs to the name {}",
-        heir.id
+        successor.id
     );
     let owner = &world.config.owner;
     let category = EventCategory::Notification;
     let (event_id, event) = instance_event(world.now, owner, &old.id, &message, category);
     plan.txn = plan.txn.replace(old, &old_record).put(&event_id, &event);
-    for (stored, record) in [(heir, &new_record), (old, &old_record)] {
+    for (stored, record) in [(successor, &new_record), (old, &old_record)] {
         let endpoint = moved_endpoint(world, stored, record);
         plan.txn = plan.txn.put(&member_endpoint_id(&stored.id), &endpoint);
     }

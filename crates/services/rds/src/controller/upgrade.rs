@@ -39,7 +39,7 @@ const NOT_AVAILABLE: &str = "it is not in available state";
 fn give_up(world: &World, stored: &Stored<Instance>, why: &str) -> Plan {
     let mut record = stored.record.clone();
     let pending = &mut record.pending;
-    let asked = pending
+    let requested = pending
         .parameter_group
         .take()
         .and_then(|_| pending.engine_version.take());
@@ -49,10 +49,10 @@ fn give_up(world: &World, stored: &Stored<Instance>, why: &str) -> Plan {
     if record.status == Status::Upgrading {
         record.status = Status::Available;
     }
-    let to = begun.or(asked).unwrap_or_default();
+    let to = begun.or(requested).unwrap_or_default();
     let message = format!("The DB instance is not upgraded to version {to}: {why}");
-    let told = [(message.as_str(), EventCategory::Failure)];
-    change(world, stored, &record, &told, "not upgraded")
+    let events = [(message.as_str(), EventCategory::Failure)];
+    change(world, stored, &record, &events, "not upgraded")
 }
 
 /// Plans the next step for a replica that is upgraded together with its source.
@@ -71,9 +71,9 @@ pub(super) fn plan_replica_upgrade(world: &World, stored: &Stored<Instance>) -> 
             // This is AWS's event message.
             let message =
                 "Waiting for the DB engine version upgrade to finish on the primary DB instance.";
-            let told = [(message, EventCategory::Maintenance)];
+            let events = [(message, EventCategory::Maintenance)];
             let what = "upgraded with its source";
-            Some(change(world, stored, &record, &told, what))
+            Some(change(world, stored, &record, &events, what))
         }
         ReplicaStep::Stay => {
             record.upgrade = None;
@@ -81,9 +81,9 @@ pub(super) fn plan_replica_upgrade(world: &World, stored: &Stored<Instance>) -> 
                 record.status = Status::Available;
             }
             let message = "The DB instance keeps its version, because its source was not upgraded";
-            let told = [(message, EventCategory::Notification)];
+            let events = [(message, EventCategory::Notification)];
             let what = "not upgraded, because its source was not";
-            Some(change(world, stored, &record, &told, what))
+            Some(change(world, stored, &record, &events, what))
         }
     }
 }
@@ -173,8 +173,8 @@ mod tests {
         let region = Region::new().await;
         region.available("one", "&EngineVersion=15.18").await;
         let modify = "Action=ModifyDBInstance&DBInstanceIdentifier=one&EngineVersion=16.9";
-        let asked = format!("{modify}&AllowMajorVersionUpgrade=true&ApplyImmediately=true");
-        region.ok(&asked).await;
+        let query = format!("{modify}&AllowMajorVersionUpgrade=true&ApplyImmediately=true");
+        region.ok(&query).await;
         let begun = next(&region).await;
         assert_eq!((begun.status, begun.order), (Status::Upgrading, None));
         assert_eq!(begun.settings.engine_version, "15.18");
@@ -187,8 +187,8 @@ mod tests {
         assert_eq!(upgrade.parameter_group, "default.postgres16");
         assert!(begun.pending.is_empty());
         let describe = "Action=DescribeDBInstances&DBInstanceIdentifier=one";
-        let shown = region.ok(describe).await;
-        let pending = shown.text("PendingModifiedValues/EngineVersion");
+        let view = region.ok(describe).await;
+        let pending = view.text("PendingModifiedValues/EngineVersion");
         assert_eq!(pending, Some("16.9"));
 
         let checked = |instance: &mut Instance| {
@@ -263,21 +263,21 @@ mod tests {
         let region = Region::new().await;
         region.available("one", "&EngineVersion=15.18").await;
         let modify = "Action=ModifyDBInstance&DBInstanceIdentifier=one&EngineVersion=16.9";
-        let asked = format!("{modify}&AllowMajorVersionUpgrade=true&ApplyImmediately=true");
-        region.ok(&asked).await;
+        let query = format!("{modify}&AllowMajorVersionUpgrade=true&ApplyImmediately=true");
+        region.ok(&query).await;
         assert!(next(&region).await.upgrade.is_some());
         region
             .change("one", |one| one.status = Status::Failed)
             .await;
         let kept = next(&region).await;
         assert_eq!((kept.status, kept.upgrade), (Status::Failed, None));
-        region.ok(&asked).await;
+        region.ok(&query).await;
         assert!(next(&region).await.pending.is_empty());
         let events = region.ok("Action=DescribeEvents").await;
-        let told = events.texts("Event/Message");
-        let refused = told
+        let reported = events.texts("Event/Message");
+        let refused = reported
             .iter()
-            .filter(|told| told.contains("is not upgraded to version 16.9"));
-        assert_eq!(refused.count(), 2, "{told:?}");
+            .filter(|reported| reported.contains("is not upgraded to version 16.9"));
+        assert_eq!(refused.count(), 2, "{reported:?}");
     }
 }

@@ -203,7 +203,7 @@ async fn objects_of(
     let Some(object) = &snapshot.object else {
         return Ok(Vec::new());
     };
-    let manifest = packs::read_if_whole(archive, object)
+    let manifest = packs::read_if_intact(archive, object)
         .await?
         .unwrap_or_default();
     let names = manifest

@@ -30,8 +30,8 @@ pub enum BackupStep<'s> {
 pub fn bases_of(automated: &[(&str, &Snapshot)]) -> Vec<Base<LogOffset>> {
     let base = |(id, snapshot): &(&str, &Snapshot)| {
         let object = snapshot.object.as_ref()?;
-        let is_whole = snapshot.status == SnapshotStatus::Available;
-        is_whole.then_some(Base {
+        let is_complete = snapshot.status == SnapshotStatus::Available;
+        is_complete.then_some(Base {
             id: (*id).to_owned(),
             place: object.log_from?,
             at: object.complete_at?,
@@ -109,15 +109,15 @@ pub fn decide_backup<'s>(
     }
     let whole = |s: &Snapshot| s.status == SnapshotStatus::Available;
     let available = automated.iter().filter(|(_, snapshot)| whole(snapshot));
-    let newest_whole = available.map(|(_, snapshot)| snapshot.created_at).max();
+    let newest_available = available.map(|(_, snapshot)| snapshot.created_at).max();
     let is_old = |(id, snapshot): &(&str, &Snapshot)| {
-        let is_newest = newest_whole == Some(snapshot.created_at);
+        let is_newest = newest_available == Some(snapshot.created_at);
         let is_over = now.millis_since(snapshot.created_at) > u64::from(days) * DAY_MS;
         let is_base = bases.iter().any(|base| base.id == *id);
         match snapshot.status {
             // The last complete snapshot outlives its retention until a newer one is complete.
             SnapshotStatus::Available => days == 0 || (is_over && !is_newest && !is_base),
-            SnapshotStatus::Failed => newest_whole > Some(snapshot.created_at),
+            SnapshotStatus::Failed => newest_available > Some(snapshot.created_at),
             SnapshotStatus::Creating | SnapshotStatus::Deleting => false,
         }
     };

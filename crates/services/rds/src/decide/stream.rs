@@ -119,8 +119,8 @@ mod tests {
 
     #[test]
     fn moments_of_a_stream_are_silence() {
-        let moments = (0..14).map(|poll| poll % 3 != 0);
-        assert_eq!(watched(moments), (false, Duration::from_secs(13)));
+        let polls = (0..14).map(|poll| poll % 3 != 0);
+        assert_eq!(watched(polls), (false, Duration::from_secs(13)));
         assert_eq!(watched([false, true, true, true]), (true, Duration::ZERO));
         let broken = [true, true, true, true, false, true];
         assert_eq!(watched(broken), (false, Duration::from_secs(1)));

@@ -77,7 +77,7 @@ pub fn reported_name(id: &str) -> &str {
 
 /// Rewords a message about a DB instance so that it refers to a Multi-AZ DB cluster.
 #[must_use]
-pub fn told_of_cluster(sentence: &str) -> String {
+pub fn reword_for_cluster(sentence: &str) -> String {
     sentence
         .replace(MARK, "")
         .replace("Multi-AZ instance", "Multi-AZ DB cluster")
@@ -105,7 +105,7 @@ mod tests {
         assert_eq!(cluster_named("books"), None);
         let sentence = format!("DB instance {id} is not available");
         assert_eq!(
-            told_of_cluster(&sentence),
+            reword_for_cluster(&sentence),
             "DB cluster books is not available"
         );
     }

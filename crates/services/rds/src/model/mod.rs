@@ -34,7 +34,7 @@ pub(crate) use archive::ArchiveNotice;
 pub use archive::ArchiveReport;
 pub use backup::{Archiver, InstanceBackup, LogOffset, RestoreLog, Retained, SuspectLog};
 pub use cluster_form::{
-    ClusterForm, ClusterInstance, cluster_named, id_of_cluster, reported_name, told_of_cluster,
+    ClusterForm, ClusterInstance, cluster_named, id_of_cluster, reported_name, reword_for_cluster,
 };
 pub use event::{Event, EventCategory, EventSource};
 pub use event_subscription::EventSubscription;

@@ -120,10 +120,10 @@ mod tests {
     fn a_standby_on_an_older_disk_is_not_in_sync_before_it_is_rebuilt() {
         let mut topology = pair();
         topology.note_rollback(&node('b'), disk_at(3));
-        let life = topology.members[&node('b')].incarnation;
-        topology.declare_in_sync(&node('a'), Epoch::FIRST, (&node('b'), life));
+        let first_incarnation = topology.members[&node('b')].incarnation;
+        topology.declare_in_sync(&node('a'), Epoch::FIRST, (&node('b'), first_incarnation));
         assert!(!topology.in_sync);
-        topology.begin_another_life(&node('b'), life, NOW);
+        topology.begin_incarnation(&node('b'), first_incarnation, NOW);
         assert!(!topology.is_behind(&node('b')));
     }
 

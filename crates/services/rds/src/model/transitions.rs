@@ -136,9 +136,9 @@ impl Topology {
 
     /// Gives a standby that is copied afresh a new incarnation, so that a pending in-sync declaration for the old one, `of`,
     /// cannot apply. Does nothing while the standby is promotable.
-    pub fn begin_another_life(&mut self, node: &NodeId, of: u32, now: UnixMillis) {
-        let lives = self.members.get(node).is_some_and(|m| m.incarnation == of);
-        if !lives || self.role_of(node) != Some(Role::Standby) || self.is_promotable(node) {
+    pub fn begin_incarnation(&mut self, node: &NodeId, of: u32, now: UnixMillis) {
+        let is_current = self.members.get(node).is_some_and(|m| m.incarnation == of);
+        if !is_current || self.role_of(node) != Some(Role::Standby) || self.is_promotable(node) {
             return;
         }
         let incarnation = self.next_incarnation(now);
@@ -194,9 +194,9 @@ mod tests {
     #[test]
     fn no_copy_has_the_number_of_an_earlier_one() {
         let mut topology = pair();
-        topology.begin_another_life(&node('b'), 2, NOW);
+        topology.begin_incarnation(&node('b'), 2, NOW);
         assert_eq!(topology.members[&node('b')].incarnation, 3);
-        topology.begin_another_life(&node('b'), 2, NOW);
+        topology.begin_incarnation(&node('b'), 2, NOW);
         assert_eq!(
             topology.members[&node('b')].incarnation,
             3,
@@ -279,9 +279,9 @@ mod tests {
         let b = node('b');
         let mut topology = pair();
         topology.set_state(&b, MemberState::Running, NOW);
-        topology.begin_another_life(&b, 2, NOW);
+        topology.begin_incarnation(&b, 2, NOW);
         assert_eq!(topology.members[&b].state, MemberState::Building);
-        topology.begin_another_life(&a, 1, NOW);
+        topology.begin_incarnation(&a, 1, NOW);
         assert_eq!(topology.members[&a].incarnation, 1);
     }
 
@@ -319,7 +319,7 @@ mod tests {
         topology.in_sync = true;
         topology.withdraw_in_sync(Epoch(2));
         assert!(topology.in_sync);
-        topology.begin_another_life(&b, 2, NOW);
+        topology.begin_incarnation(&b, 2, NOW);
         assert_eq!(topology.members[&b].incarnation, 2, "it may be promoted");
         topology.report_down(&a, Epoch(2));
         assert!(!topology.primary_down);

@@ -9,7 +9,8 @@ pub struct MajorUpgrade {
     /// The target `EngineVersion`.
     pub to: String,
     /// The version reported to users in place of the target version.
-    pub told: Option<String>,
+    #[serde(rename = "told")]
+    pub reported: Option<String>,
     /// The DB parameter group after the upgrade.
     pub parameter_group: String,
     /// The upgrade's stage.
@@ -32,10 +33,10 @@ pub enum UpgradeStage {
 impl MajorUpgrade {
     /// Creates an upgrade in its first stage.
     #[must_use]
-    pub fn new(to: String, told: Option<String>, parameter_group: String) -> MajorUpgrade {
+    pub fn new(to: String, reported: Option<String>, parameter_group: String) -> MajorUpgrade {
         MajorUpgrade {
             to,
-            told,
+            reported,
             parameter_group,
             stage: UpgradeStage::Checking,
         }

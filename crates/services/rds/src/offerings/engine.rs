@@ -216,10 +216,11 @@ fn aurora_beginning(version: &str) -> Option<&'static str> {
 /// Aurora's own part of an AWS engine version, as in `3.08.0`. A version that names MySQL or MariaDB as its server is returned
 /// unchanged.
 #[must_use]
-pub fn aurora_version(told: &str) -> &str {
-    told.split_once(AURORA_MARK)
-        .filter(|_| marked(told).is_none())
-        .map_or(told, |(_, own)| own)
+pub fn aurora_version(reported: &str) -> &str {
+    reported
+        .split_once(AURORA_MARK)
+        .filter(|_| marked(reported).is_none())
+        .map_or(reported, |(_, own)| own)
 }
 
 /// Whether MariaDB runs this version of `mysql` or `aurora-mysql`.
@@ -254,43 +255,43 @@ pub fn with_program_version(recorded: &str, version: &str) -> String {
 
 /// Whether an installed version satisfies the requested one: exactly, by its major version, or as a substitute.
 #[must_use]
-pub fn matches_version(engine_version: &str, asked: &str) -> bool {
-    engine_version == asked
-        || major_of(engine_version) == asked
-        || stands_for(engine_version, asked)
+pub fn matches_version(engine_version: &str, requested: &str) -> bool {
+    engine_version == requested
+        || major_of(engine_version) == requested
+        || stands_for(engine_version, requested)
 }
 
 /// The requested version to report to users, if `engine_version` substitutes for it.
 #[must_use]
-pub fn version_asked(engine_version: &str, asked: Option<&str>) -> Option<String> {
-    asked
-        .filter(|asked| stands_for(engine_version, asked))
+pub fn version_asked(engine_version: &str, requested: Option<&str>) -> Option<String> {
+    requested
+        .filter(|requested| stands_for(engine_version, requested))
         .map(str::to_owned)
 }
 
-/// Whether the requested version is older than `told`, the version that the API reports.
+/// Whether the requested version is older than `reported`, the version that the API reports.
 #[must_use]
-pub fn is_downgrade(told: &str, asked: &str) -> bool {
+pub fn is_downgrade(reported: &str, requested: &str) -> bool {
     // Versions that name a substitute server, such as MariaDB for MySQL, are not ordered here.
-    aurora_beginning(told).is_none()
-        && Program::of_version(told) != Program::Mariadb
-        && asked != major_of(told)
-        && version_key(asked) < version_key(told)
+    aurora_beginning(reported).is_none()
+        && Program::of_version(reported) != Program::Mariadb
+        && requested != major_of(reported)
+        && version_key(requested) < version_key(reported)
 }
 
 /// Whether an installed version can substitute for a requested one of the same major version. Later minor versions only fix bugs,
 /// and MariaDB substitutes for any minor version of MySQL.
-fn stands_for(engine_version: &str, asked: &str) -> bool {
+fn stands_for(engine_version: &str, requested: &str) -> bool {
     if let Some(beginning) = aurora_beginning(engine_version) {
-        return asked.starts_with(beginning) && marked(asked).is_none();
+        return requested.starts_with(beginning) && marked(requested).is_none();
     }
     let is_number = |part: &str| part.parse::<u32>().is_ok();
-    let is_minor = asked.contains('.') && asked.split('.').all(is_number);
+    let is_minor = requested.contains('.') && requested.split('.').all(is_number);
     let is_mysql = engine_version.contains(MARIADB_MARK);
     is_minor
-        && asked != major_of(asked)
-        && major_of(asked) == major_of(engine_version)
-        && (is_mysql || version_key(asked) < version_key(engine_version))
+        && requested != major_of(requested)
+        && major_of(requested) == major_of(engine_version)
+        && (is_mysql || version_key(requested) < version_key(engine_version))
 }
 
 /// The major version: `15` of `15.18`, `10.11` of `10.11.19`, `8.0` where MariaDB stands in for MySQL.
@@ -366,7 +367,7 @@ mod tests {
         );
         assert_eq!(family_of("mysql", &mysql), "mysql8.0");
         assert_eq!(family_of("mariadb", &mariadb), "mariadb10.11");
-        for (version, asked, fits) in [
+        for (version, requested, fits) in [
             (&mysql, "8.0", true),
             (&mysql, "8.0.40", true),
             (&mysql, "8.4.3", false),
@@ -376,7 +377,11 @@ mod tests {
             (&mariadb, "10.11.20", false),
             (&mariadb, "10.6.8", false),
         ] {
-            assert_eq!(matches_version(version, asked), fits, "{version} {asked}");
+            assert_eq!(
+                matches_version(version, requested),
+                fits,
+                "{version} {requested}"
+            );
         }
         assert_eq!(
             version_asked(&mysql, Some("8.0.40")).as_deref(),
@@ -395,13 +400,13 @@ mod tests {
         assert_eq!(family_of("mysql", "8.0.46"), "mysql8.0");
         assert_eq!(Program::of_version("9.7.4"), Program::Mysql);
         assert_eq!(Program::of_version("10.6.20"), Program::Mariadb);
-        for (asked, fits) in [
+        for (requested, fits) in [
             ("8.4", true),
             ("8.4.1", true),
             ("8.4.3", false),
             ("8.0", false),
         ] {
-            assert_eq!(matches_version(&own, asked), fits, "{asked}");
+            assert_eq!(matches_version(&own, requested), fits, "{requested}");
         }
         assert_eq!(ApiEngine::Mysql.describe_version(&own), "MySQL 8.4.2");
         assert!(is_downgrade("8.4.2", "8.0.40") && !is_downgrade("8.4.2", "8.4.4"));
@@ -418,14 +423,14 @@ mod tests {
             "8.0.mysql_aurora.3.mysql.8.4.3"
         );
         assert_eq!(family_of(AURORA_MYSQL, &own), "aurora-mysql8.0");
-        for (asked, fits) in [
+        for (requested, fits) in [
             ("8.0", true),
             ("8.0.mysql_aurora.3.08.0", true),
             (MARIADB, false),
             ("8.0.mysql_aurora.3.mysql.9.7.4", false),
             ("8.4", false),
         ] {
-            assert_eq!(matches_version(&own, asked), fits, "{asked}");
+            assert_eq!(matches_version(&own, requested), fits, "{requested}");
         }
         assert!(!matches_version(MARIADB, &own));
         assert!(!is_downgrade(&own, "8.0.mysql_aurora.3.08.0"));
@@ -439,20 +444,20 @@ mod tests {
 
     #[test]
     fn what_clients_of_aws_ask_for_is_understood() {
-        for asked in [
+        for requested in [
             "8.0",
             MARIADB,
             "8.0.mysql_aurora.3",
             "8.0.mysql_aurora.3.08.0",
         ] {
-            assert!(matches_version(MARIADB, asked), "{asked}");
+            assert!(matches_version(MARIADB, requested), "{requested}");
         }
-        for asked in [
+        for requested in [
             "8",
             "5.7.mysql_aurora.2.11.1",
             "8.0.mysql_aurora.3.mariadb.11.4.2",
         ] {
-            assert!(!matches_version(MARIADB, asked), "{asked}");
+            assert!(!matches_version(MARIADB, requested), "{requested}");
         }
         assert!(matches_version("15.18", "15"));
         assert!(!matches_version("15.18", "8.0"));

@@ -27,7 +27,7 @@ pub use engine::{
 };
 pub use formula::{FormulaError, evaluate, is_formula};
 pub use libraries::{LIBRARIES_NOT_OFFERED, PRELOAD_LIBRARIES, PreloadLibrary};
-pub use nearest::{major_asked, nearest, split_family};
+pub use nearest::{nearest, requested_major, split_family};
 pub use notices::{lacks_modules, version_notice};
 pub use programs::Traits;
 pub use rules::postgres::{

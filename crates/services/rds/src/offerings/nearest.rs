@@ -7,15 +7,15 @@ const VERSION_CHARS_MAX: usize = 64;
 
 /// The major version of any text that AWS could have as a version: `5.7` of `5.7.mysql_aurora.2.11.2`, `13` of `13.4`.
 #[must_use]
-pub fn major_asked(engine: ApiEngine, asked: &str) -> Option<String> {
+pub fn requested_major(engine: ApiEngine, requested: &str) -> Option<String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-    if asked.len() > VERSION_CHARS_MAX
-        || !asked.starts_with(|c: char| c.is_ascii_digit())
-        || !asked.chars().all(is_plain)
+    if requested.len() > VERSION_CHARS_MAX
+        || !requested.starts_with(|c: char| c.is_ascii_digit())
+        || !requested.chars().all(is_plain)
     {
         return None;
     }
-    match version_key(asked)[..] {
+    match version_key(requested)[..] {
         [first, ..] if engine.packaged_program().traits().series_numbers == 1 && first >= 10 => {
             Some(first.to_string())
         }
@@ -28,17 +28,17 @@ pub fn major_asked(engine: ApiEngine, asked: &str) -> Option<String> {
 /// more of an older one's SQL than the other way round.
 pub fn nearest<'v>(
     engine: ApiEngine,
-    asked: &str,
+    requested: &str,
     present: impl Iterator<Item = &'v str>,
 ) -> Option<&'v str> {
-    let major = |version| major_asked(engine, version).map(|major| version_key(&major));
-    let asked = major(asked)?;
+    let major = |version| requested_major(engine, version).map(|major| version_key(&major));
+    let requested = major(requested)?;
     let present: Vec<(Vec<u64>, &str)> = present
         .filter_map(|version| Some((major(version)?, version)))
         .collect();
     let majors = || present.iter().map(|(major, _)| major);
     let best = majors()
-        .filter(|major| **major >= asked)
+        .filter(|major| **major >= requested)
         .min()
         .or(majors().max())?;
     present
@@ -52,7 +52,7 @@ pub fn nearest<'v>(
 pub fn split_family(family: &str) -> Option<(ApiEngine, &str)> {
     let (engine, major) = family.split_at(family.find(|c: char| c.is_ascii_digit())?);
     let engine = ApiEngine::find(engine)?;
-    (major_asked(engine, major)? == major).then_some((engine, major))
+    (requested_major(engine, major)? == major).then_some((engine, major))
 }
 
 #[cfg(test)]
@@ -61,10 +61,10 @@ mod tests {
 
     #[test]
     fn the_next_higher_major_version_stands_in_or_else_the_highest() {
-        let of = |asked| {
+        let of = |requested| {
             nearest(
                 ApiEngine::Postgres,
-                asked,
+                requested,
                 ["17.6", "15.18", "15.2"].into_iter(),
             )
         };

@@ -16,24 +16,24 @@ pub fn lacks_modules(engine_version: &str) -> bool {
     majors.is_some_and(|majors| major.is_ok_and(|major| !majors.contains(&major)))
 }
 
-/// The message of an event for a new instance or cluster; none where the engine program is what users expect. `told` is the version
-/// that the API reports.
+/// The message of an event for a new instance or cluster; none where the engine program is what users expect. `reported` is the
+/// version that the API reports.
 #[must_use]
-pub fn version_notice(engine_version: &str, told: &str) -> Option<String> {
+pub fn version_notice(engine_version: &str, reported: &str) -> Option<String> {
     let of_program = program_notice(engine_version);
-    if matches_version(engine_version, told) {
+    if matches_version(engine_version, reported) {
         return of_program;
     }
     let program = Program::of_version(engine_version);
     let runs = program_version(engine_version);
     let rest = of_program.unwrap_or_else(|| {
         format!(
-            "To get that version, run `quorate engine add {}:{told}` on the hosts.",
+            "To get that version, run `quorate engine add {}:{reported}` on the hosts.",
             program.name()
         )
     });
     Some(format!(
-        "{} {runs} runs in place of {told}, which no host has. {rest}",
+        "{} {runs} runs in place of {reported}, which no host has. {rest}",
         program.title()
     ))
 }

@@ -84,8 +84,11 @@ impl Envoy {
                 );
             }
             if matches!(next.contact, Contact::Lost(_)) {
-                txn =
-                    self.tell_cluster(txn, &replica.id, "Replication for the Read Replica resumed");
+                txn = self.add_cluster_event(
+                    txn,
+                    &replica.id,
+                    "Replication for the Read Replica resumed",
+                );
             }
             (next.source, next.contact) = (source.cluster, Contact::Made);
         } else if record.global.is_some() {
@@ -93,7 +96,7 @@ impl Envoy {
         } else {
             let why =
                 "its source is gone, or that region was unlinked or restored to an earlier state";
-            txn = self.tell_cluster(
+            txn = self.add_cluster_event(
                 txn,
                 &replica.id,
                 &format!("Replication has been terminated: {why}"),
@@ -233,11 +236,15 @@ impl Envoy {
             ..following.record.clone()
         };
         let message = format!("Replication from {} is interrupted: {why}", lost.region);
-        self.commit(self.tell_cluster(Txn::new().replace(&following, &lost), &replica.id, &message))
-            .await
+        self.commit(self.add_cluster_event(
+            Txn::new().replace(&following, &lost),
+            &replica.id,
+            &message,
+        ))
+        .await
     }
 
-    fn tell_cluster(&self, txn: Txn, cluster: &str, message: &str) -> Txn {
+    fn add_cluster_event(&self, txn: Txn, cluster: &str, message: &str) -> Txn {
         let (id, event) = cluster_event(
             UnixMillis::now(),
             &self.owner,

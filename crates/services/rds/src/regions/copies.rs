@@ -77,11 +77,11 @@ fn move_packs(bytes: &[u8], folder: &str) -> Result<(Vec<u8>, Vec<String>), Stri
     Ok((manifest.encode().map_err(|error| error.to_string())?, names))
 }
 
-type Teller = fn(UnixMillis, &ResourceOwner, &str, &str, EventCategory) -> (String, Event);
+type EventBuilder = fn(UnixMillis, &ResourceOwner, &str, &str, EventCategory) -> (String, Event);
 
 /// A snapshot of an instance or of a cluster.
 pub(super) trait Copied: Record {
-    const TELL: Teller;
+    const EVENT: EventBuilder;
     const WANTED: fn(String) -> Wanted;
 
     fn status(&mut self) -> &mut SnapshotStatus;
@@ -94,7 +94,7 @@ pub(super) trait Copied: Record {
 }
 
 impl Copied for Snapshot {
-    const TELL: Teller = instance_snapshot_event;
+    const EVENT: EventBuilder = instance_snapshot_event;
     const WANTED: fn(String) -> Wanted = Wanted::Snapshot;
 
     fn status(&mut self) -> &mut SnapshotStatus {
@@ -112,7 +112,7 @@ impl Copied for Snapshot {
 }
 
 impl Copied for ClusterSnapshot {
-    const TELL: Teller = snapshot_event;
+    const EVENT: EventBuilder = snapshot_event;
     const WANTED: fn(String) -> Wanted = Wanted::ClusterSnapshot;
 
     fn status(&mut self) -> &mut SnapshotStatus {
@@ -130,11 +130,16 @@ impl Copied for ClusterSnapshot {
 
 impl Envoy {
     /// A transaction with an event about a copied snapshot. It is empty for a replica's seed snapshot, which users do not see.
-    pub(super) fn told<S: Copied>(&self, id: &str, message: &str, category: EventCategory) -> Txn {
+    pub(super) fn copy_event<S: Copied>(
+        &self,
+        id: &str,
+        message: &str,
+        category: EventCategory,
+    ) -> Txn {
         if id.starts_with("seed:") {
             return Txn::new();
         }
-        let (event_id, event) = S::TELL(UnixMillis::now(), &self.owner, id, message, category);
+        let (event_id, event) = S::EVENT(UnixMillis::now(), &self.owner, id, message, category);
         Txn::new().put(&event_id, &event)
     }
 
@@ -173,7 +178,7 @@ impl Envoy {
         };
         *record.status() = status;
         self.commit(
-            self.told::<S>(id, &message, category)
+            self.copy_event::<S>(id, &message, category)
                 .replace(&stored, &record),
         )
         .await

@@ -177,15 +177,15 @@ impl Envoy {
 
     async fn repeat(self: Arc<Self>, job: Job) {
         let mut worked_at = Instant::now();
-        let mut is_told = false;
+        let mut is_reported = false;
         let mut confirmed = Confirmed::new();
         let mut globals = self.catalog.view().watch(&[key_of::<GlobalCluster>("")]);
         loop {
             match self.step(&job, &mut confirmed).await {
-                Ok(()) => (worked_at, is_told) = (Instant::now(), false),
-                Err(error) if !is_told && worked_at.elapsed() > FAILING_MAX => {
+                Ok(()) => (worked_at, is_reported) = (Instant::now(), false),
+                Err(error) if !is_reported && worked_at.elapsed() > FAILING_MAX => {
                     tracing::warn!(?job, %error, "data does not come from another region");
-                    is_told = self.tell_waiting(&job, &error.to_string()).await.is_ok();
+                    is_reported = self.report_waiting(&job, &error.to_string()).await.is_ok();
                 }
                 Err(error) => tracing::debug!(?job, %error, "another region is asked again"),
             }
@@ -215,18 +215,22 @@ impl Envoy {
         }
     }
 
-    async fn tell_waiting(&self, job: &Job, why: &str) -> Result<(), EnvoyError> {
+    async fn report_waiting(&self, job: &Job, why: &str) -> Result<(), EnvoyError> {
         let message = format!("The copy waits: {why}");
         match job {
             Job::Follow(id) => self.lose_contact(id, why).await,
             Job::FollowCluster(id) => self.lose_cluster(id, why).await,
             Job::Copy(id) => {
-                self.commit(self.told::<Snapshot>(id, &message, EventCategory::Notification))
+                self.commit(self.copy_event::<Snapshot>(id, &message, EventCategory::Notification))
                     .await
             }
             Job::CopyCluster(id) => {
-                self.commit(self.told::<ClusterSnapshot>(id, &message, EventCategory::Notification))
-                    .await
+                self.commit(self.copy_event::<ClusterSnapshot>(
+                    id,
+                    &message,
+                    EventCategory::Notification,
+                ))
+                .await
             }
             Job::Gossip(region) => Ok(self.lose_members(region).await?),
             Job::Report(_) | Job::Forget(_) => Ok(()),

@@ -20,5 +20,5 @@ pub use envoy::Envoy;
 pub(crate) use messages::{FIND, Found, Wanted, arn_in, for_this_region};
 pub use reception::route;
 pub use relay::Relay;
-pub use sharing::Reception;
+pub use sharing::CrossRegionHandlers;
 pub use trust::Trust;

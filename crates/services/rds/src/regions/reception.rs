@@ -16,7 +16,7 @@ use super::clusters::cluster_of;
 use super::messages::{
     ClusterSource, FIND, Found, LEAVE, News, Source, Upstream, VISIT, VISIT_CLUSTER, Visit, Wanted,
 };
-use super::{Reception, Trust, relay};
+use super::{CrossRegionHandlers, Trust, relay};
 use crate::clusters::model::Membership;
 use crate::clusters::model::{Cluster, ClusterFollowing, ClusterSnapshot, Volume};
 use crate::clusters::records::without_seed;
@@ -27,8 +27,13 @@ use crate::model::{
 use crate::offerings::Program;
 
 /// Registers the RPC handlers for other regions.
-pub fn route(node: &Reception, links: &Arc<Links>, issuer: EngineIssuer, router: &mut Router) {
-    let [finds, visits, cluster_visits] = [node; 3].map(Reception::clone);
+pub fn route(
+    node: &CrossRegionHandlers,
+    links: &Arc<Links>,
+    issuer: EngineIssuer,
+    router: &mut Router,
+) {
+    let [finds, visits, cluster_visits] = [node; 3].map(CrossRegionHandlers::clone);
     let [leaves, tunnels] = [&node.catalog; 2].map(Catalog::clone);
     offer(links, router, FIND, move |from, wanted| {
         find(finds.clone(), from, wanted)
@@ -56,7 +61,11 @@ pub fn route(node: &Reception, links: &Arc<Links>, issuer: EngineIssuer, router:
     });
 }
 
-async fn find(node: Reception, from: RegionName, wanted: Wanted) -> Result<Value, KeyError> {
+async fn find(
+    node: CrossRegionHandlers,
+    from: RegionName,
+    wanted: Wanted,
+) -> Result<Value, KeyError> {
     let catalog = &node.catalog;
     Ok(match wanted {
         Wanted::Instance(id) => {
@@ -105,7 +114,11 @@ async fn find(node: Reception, from: RegionName, wanted: Wanted) -> Result<Value
     })
 }
 
-async fn receive(node: Reception, from: RegionName, visit: Visit) -> Result<News, CatalogError> {
+async fn receive(
+    node: CrossRegionHandlers,
+    from: RegionName,
+    visit: Visit,
+) -> Result<News, CatalogError> {
     let catalog = &node.catalog;
     let id = Follower::id(&from, &visit.id);
     let follower = Follower {
@@ -209,7 +222,7 @@ fn keep_seed(
 }
 
 async fn receive_for_cluster(
-    node: Reception,
+    node: CrossRegionHandlers,
     from: RegionName,
     visit: Visit,
 ) -> Result<Option<ClusterSource>, CatalogError> {

@@ -11,7 +11,7 @@ use super::copies::{Copied, MoveManifest};
 
 /// The dependencies of a node's RPC handlers for other regions.
 #[derive(Clone)]
-pub struct Reception {
+pub struct CrossRegionHandlers {
     /// The catalog.
     pub catalog: Catalog,
     /// This region's archive.
@@ -20,7 +20,7 @@ pub struct Reception {
     pub move_cluster_manifest: MoveManifest,
 }
 
-impl Reception {
+impl CrossRegionHandlers {
     /// Lets another region read a snapshot's archive objects. Some may be in earlier snapshots' folders, so the manifest is read to
     /// find them.
     pub(super) async fn share(

@@ -60,14 +60,14 @@ impl Request<'_> {
 
     /// The secret that the request names: by its name, its ARN, or its ARN without the random suffix.
     pub(super) async fn secret(&self) -> Result<Stored<Secret>, Refusal> {
-        let asked = self.input.secret_id.text().ok_or_else(|| {
+        let requested = self.input.secret_id.text().ok_or_else(|| {
             Refusal::Invalid("You must provide a value for the SecretId parameter.".into())
         })?;
-        let asked = asked.strip_prefix(&self.arn("")).unwrap_or(asked);
+        let requested = requested.strip_prefix(&self.arn("")).unwrap_or(requested);
         let secrets = self.catalog.list::<Secret>().await?;
         let mut secrets = secrets.into_iter();
         secrets
-            .find(|secret| secret.id == asked || name_of(&secret.id) == asked)
+            .find(|secret| secret.id == requested || name_of(&secret.id) == requested)
             .ok_or_else(refusal::not_found)
     }
 
@@ -98,9 +98,9 @@ impl Request<'_> {
             .map_err(refusal::of_decryption)?;
         let mut versions = versions(&record, is_pending);
         let found = versions.find(|(name, known)| {
-            version.is_none_or(|asked| asked == known.id)
-                && stage.map_or(version.is_some() || *name == CURRENT, |asked| {
-                    asked == *name
+            version.is_none_or(|requested| requested == known.id)
+                && stage.map_or(version.is_some() || *name == CURRENT, |requested| {
+                    requested == *name
                 })
         });
         let (stage, version) = found.ok_or_else(refusal::no_version)?;

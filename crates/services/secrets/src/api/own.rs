@@ -85,10 +85,10 @@ impl OwnSecret {
 impl Request<'_> {
     /// The secret that the request names, if it is a user's.
     pub(super) fn own(&self) -> Result<Option<Stored<OwnSecret>>, Refusal> {
-        let asked = self.input.secret_id.text().unwrap_or_default();
+        let requested = self.input.secret_id.text().unwrap_or_default();
         let view = self.catalog.view();
-        let Some(rest) = asked.strip_prefix(&self.arn("")) else {
-            return Ok(view.read(asked)?);
+        let Some(rest) = requested.strip_prefix(&self.arn("")) else {
+            return Ok(view.read(requested)?);
         };
         let (name, suffix) = rest.rsplit_once('-').unwrap_or_default();
         Ok(view
@@ -305,12 +305,12 @@ impl Request<'_> {
         require_usable(self.catalog.view(), secret.bound_key.as_deref())
             .map_err(refusal::of_decryption)?;
         let stage = self.input.version_stage.text();
-        let asked = self.input.version_id.text();
+        let requested = self.input.version_id.text();
         let staged = secret
             .stages
             .get(stage.unwrap_or(CURRENT))
             .map(String::as_str);
-        let id = asked
+        let id = requested
             .or(staged)
             .filter(|id| stage.is_none() || Some(*id) == staged);
         let (id, version) = id

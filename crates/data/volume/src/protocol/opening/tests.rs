@@ -24,8 +24,8 @@ fn talk(opening: &mut Opening, segments: &mut [Segment], copies: &[u32]) {
             }
             let segment = &mut segments[copy as usize];
             match wanted {
-                Wanted::Seal(speaker) => {
-                    let (sealed, _) = segment.seal(speaker).unwrap();
+                Wanted::Seal(epochs) => {
+                    let (sealed, _) = segment.seal(epochs).unwrap();
                     opening.sealed(index, copy, sealed);
                 }
                 Wanted::Adopt(adopt) => {
@@ -46,7 +46,7 @@ fn write(writer: &mut Writer, segments: &mut [Segment], copies: &[u32], point: b
     };
     for copy in copies {
         let message = Append {
-            speaker: writer.speaker(index).unwrap(),
+            epochs: writer.epochs(index).unwrap(),
             complete: Complete::default(),
             records: vec![record.clone()],
         };
@@ -78,7 +78,7 @@ fn new_writer_keeps_what_was_acknowledged_and_cuts_at_the_last_consistency_point
     let history = opening.decided.clone().unwrap();
     assert_eq!(history.last().unwrap().at, kept);
     let stale = Append {
-        speaker: first.speaker(GROUP).unwrap(),
+        epochs: first.epochs(GROUP).unwrap(),
         complete: Complete::default(),
         records: Vec::new(),
     };
@@ -97,12 +97,12 @@ fn the_cut_waits_for_the_only_zone_that_kept_a_write() {
     let kept = write(&mut first, &mut segments, &[0, 1, 4, 5], true);
     segments[..2].clone_from_slice(&older);
     let mut second = open(2, &mut segments, &[2, 3]);
-    let speaker = Speaker {
+    let epochs = WriterEpochs {
         epoch: VolumeEpoch(2),
         membership: Membership::first().epoch,
     };
     for copy in [0, 1] {
-        let (sealed, _) = segments[copy as usize].seal(speaker).unwrap();
+        let (sealed, _) = segments[copy as usize].seal(epochs).unwrap();
         second.unverified(GROUP, copy, Some(sealed));
     }
     assert!(second.awaits_stragglers());
@@ -138,10 +138,10 @@ fn a_recovery_that_died_half_way_is_overruled() {
     let mut second = Opening::begin(VolumeEpoch(2), GroupSizes::even(100), group());
     let sealing = second.wanted();
     for (index, copy, wanted) in sealing.into_iter().filter(|(_, copy, _)| *copy > 0) {
-        let Wanted::Seal(speaker) = wanted else {
+        let Wanted::Seal(epochs) = wanted else {
             unreachable!()
         };
-        let sealed = segments[copy as usize].seal(speaker).unwrap().0;
+        let sealed = segments[copy as usize].seal(epochs).unwrap().0;
         second.sealed(index, copy, sealed);
     }
     let adopting = second.wanted().into_iter().find(|(_, copy, _)| *copy == 5);
@@ -154,7 +154,7 @@ fn a_recovery_that_died_half_way_is_overruled() {
     let third = open(3, &mut segments, &[0, 1, 2, 3]);
     assert_eq!(third.decided.as_ref().unwrap().last().unwrap().at, tail);
     let adopt = Adopt {
-        speaker: Speaker {
+        epochs: WriterEpochs {
             epoch: VolumeEpoch(3),
             membership: Membership::first().epoch,
         },
@@ -179,7 +179,7 @@ fn a_writer_that_was_replaced_gets_no_quorum_of_copies_put_in_since() {
         second.change_membership(GROUP, membership.clone());
         if !second.is_filled(GROUP) {
             let adopt = Adopt {
-                speaker: second.speaker(GROUP).unwrap(),
+                epochs: second.epochs(GROUP).unwrap(),
                 history: second.history().clone(),
                 tail: second.complete(GROUP).tail,
             };
@@ -193,14 +193,14 @@ fn a_writer_that_was_replaced_gets_no_quorum_of_copies_put_in_since() {
     first.change_membership(GROUP, membership);
     let (_, header) = first.allocate(PageId(0), true).unwrap();
     for copy in [2, 3, 6, 7] {
-        let speaker = first.speaker(GROUP).unwrap();
+        let epochs = first.epochs(GROUP).unwrap();
         let adopt = Adopt {
-            speaker,
+            epochs,
             history: first.history().clone(),
             tail: Lsn(0),
         };
         let message = Append {
-            speaker,
+            epochs,
             complete: Complete::default(),
             records: vec![Record {
                 header,

@@ -110,30 +110,30 @@ fn after_a_flip(fixture: &Fixture, at: usize) -> Vec<Vec<Findings>> {
     let mut bytes = fs::read(&file).unwrap();
     bytes[at] ^= 4;
     fs::write(&file, bytes).unwrap();
-    let tell = || {
+    let describe = || {
         let (_, found) = open(after.path(), &fixture.options);
-        let told = found.into_iter().map(|found| {
+        let reported = found.into_iter().map(|found| {
             let lsns = found.headers.iter().map(|header| header.lsn.0).collect();
             (lsns, found.state, found.damage)
         });
-        told.collect()
+        reported.collect()
     };
-    vec![tell(), tell(), tell()]
+    vec![describe(), describe(), describe()]
 }
 
 #[test]
 fn a_damaged_record_cuts_its_own_segment() {
     let fixture = three_batches();
     let file = fs::read(log_files(fixture.folder.path()).pop().unwrap()).unwrap();
-    for told in after_a_flip(&fixture, place(&file, "r0-2")) {
+    for reported in after_a_flip(&fixture, place(&file, "r0-2")) {
         let damage = Damage {
-            sound_to: Lsn(1),
+            intact_to: Lsn(1),
             discards_lost: false,
             state_lost: false,
         };
         let state = Some(Bytes::from("state-1"));
-        assert_eq!(told[0], (vec![1], state, Some(damage)));
-        assert_eq!(told[1], (vec![1, 2, 3], None, None));
+        assert_eq!(reported[0], (vec![1], state, Some(damage)));
+        assert_eq!(reported[1], (vec![1, 2, 3], None, None));
     }
 }
 
@@ -141,14 +141,14 @@ fn a_damaged_record_cuts_its_own_segment() {
 fn a_damaged_state_is_told() {
     let fixture = three_batches();
     let file = fs::read(log_files(fixture.folder.path()).pop().unwrap()).unwrap();
-    for told in after_a_flip(&fixture, place(&file, "state-1")) {
+    for reported in after_a_flip(&fixture, place(&file, "state-1")) {
         let damage = Damage {
-            sound_to: Lsn(0),
+            intact_to: Lsn(0),
             discards_lost: true,
             state_lost: true,
         };
-        assert_eq!(told[0], (vec![], None, Some(damage)));
-        assert_eq!(told[1], (vec![1, 2, 3], None, None));
+        assert_eq!(reported[0], (vec![], None, Some(damage)));
+        assert_eq!(reported[1], (vec![1, 2, 3], None, None));
     }
 }
 
@@ -177,14 +177,19 @@ fn after_a_flipped_bit_what_is_left_is_true_and_stays() {
     let file = fs::read(log_files(fixture.folder.path()).pop().unwrap()).unwrap();
     let third = place(&file, "r1-2") + 4;
     for at in (0..28).chain(64..third).step_by(17) {
-        let told = after_a_flip(&fixture, at);
-        assert_eq!(told[0], told[1], "flip at {at}");
-        assert_eq!(told[0], told[2], "flip at {at}");
-        let whole = told[0].len() == 2 && told[0].iter().all(|(lsns, ..)| *lsns == [1, 2, 3]);
-        let is_told = told[0].iter().any(|(.., damage)| damage.is_some());
-        assert!(!whole || is_told, "flip at {at}: {:?}", told[0]);
-        for (lsns, ..) in &told[0] {
-            assert!([1, 2, 3].starts_with(lsns), "flip at {at}: {:?}", told[0]);
+        let reported = after_a_flip(&fixture, at);
+        assert_eq!(reported[0], reported[1], "flip at {at}");
+        assert_eq!(reported[0], reported[2], "flip at {at}");
+        let whole =
+            reported[0].len() == 2 && reported[0].iter().all(|(lsns, ..)| *lsns == [1, 2, 3]);
+        let is_reported = reported[0].iter().any(|(.., damage)| damage.is_some());
+        assert!(!whole || is_reported, "flip at {at}: {:?}", reported[0]);
+        for (lsns, ..) in &reported[0] {
+            assert!(
+                [1, 2, 3].starts_with(lsns),
+                "flip at {at}: {:?}",
+                reported[0]
+            );
         }
     }
 }
@@ -198,7 +203,7 @@ fn what_is_told_ends_with_a_state() {
     bytes[at] ^= 1;
     fs::write(&file, bytes).unwrap();
     let found = fixture.reopen();
-    assert_eq!(found[0].damage.unwrap().sound_to, Lsn(0));
+    assert_eq!(found[0].damage.unwrap().intact_to, Lsn(0));
     // Append the lost records, as from a peer, and then a state entry, which clears the reported damage.
     fixture.append(vec![
         record(0, 1, 0, image("r0-1")),
@@ -228,8 +233,8 @@ fn a_missing_file_in_the_middle_is_damage() {
     let found = fixture.reopen();
     let damage = found[0].damage.unwrap();
     assert!(damage.state_lost && damage.discards_lost);
-    assert!(damage.sound_to > Lsn(0) && damage.sound_to < Lsn(60));
-    let lsns: Vec<u64> = (1..=damage.sound_to.0).collect();
+    assert!(damage.intact_to > Lsn(0) && damage.intact_to < Lsn(60));
+    let lsns: Vec<u64> = (1..=damage.intact_to.0).collect();
     assert_eq!(fixture.lsns(0, 0), lsns);
 }
 
@@ -329,8 +334,8 @@ fn healing_may_end_at_any_step() {
         for _ in 0..2 {
             let (_, found) = open(after.path(), &fixture.options);
             let damage = found[0].damage.unwrap();
-            assert!((1..20).contains(&damage.sound_to.0), "step {step}");
-            assert_eq!(found[0].headers.len() as u64, damage.sound_to.0);
+            assert!((1..20).contains(&damage.intact_to.0), "step {step}");
+            assert_eq!(found[0].headers.len() as u64, damage.intact_to.0);
             assert_eq!(found[1].damage, None);
             assert_eq!(found[1].headers.len(), 20);
             assert_eq!(found[1].state.as_deref(), Some(&b"kept"[..]));

@@ -16,7 +16,7 @@ use quorate_volume::protocol::{GroupIndex, Membership, SegmentId, VolumeEpoch, V
 use quorate_volume::redo::RedoSource;
 use quorate_volume::store::Options;
 use quorate_volume::{
-    Birth, Fork, GroupLayout, Layout, OpenError, OpenOptions, PagesError, Place, SegmentHost,
+    Fork, GroupLayout, Layout, OpenError, OpenOptions, PagesError, Place, SegmentHost, SegmentInit,
     SegmentStatus, Volume, VolumeView,
 };
 use tokio::runtime::Runtime;
@@ -69,8 +69,8 @@ async fn arrange(
 ) -> BTreeSet<SegmentId> {
     for _ in 0..2 {
         let birth = |group, copy| match made.contains(&id(layout, group, copy)) {
-            true => Birth::Made,
-            false => Birth::Empty,
+            true => SegmentInit::Made,
+            false => SegmentInit::Empty,
         };
         let new = host.arrange(layout, birth).await.unwrap();
         made.extend(new);
@@ -281,8 +281,8 @@ impl Region {
             while of_node(made) > 0 {
                 assert!(began.elapsed() < DEADLINE);
                 let birth = |group, copy| match made.contains(&id(&layout, group, copy)) {
-                    true => Birth::Made,
-                    false => Birth::Fork(Fork {
+                    true => SegmentInit::Made,
+                    false => SegmentInit::Fork(Fork {
                         source: id(of, group, copy),
                         complete: complete[&group],
                         view: id_of_view,
@@ -292,7 +292,7 @@ impl Region {
                 let new = host.arrange(&layout, birth).await.unwrap();
                 made.extend(new);
             }
-            let served = host.arrange(&layout, |_, _| Birth::Made).await;
+            let served = host.arrange(&layout, |_, _| SegmentInit::Made).await;
             assert_eq!(served.unwrap(), []);
         }
         layout

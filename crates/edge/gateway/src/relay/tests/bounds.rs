@@ -20,8 +20,8 @@ async fn one_endpoint_leaves_connections_to_the_others() {
     for _ in 0..12 {
         held.push(client(port).await);
     }
-    let all_told = |stats: RelayStatsRead| stats.opened + stats.refused == 12;
-    world.until("each is taken or refused", all_told).await;
+    let all_counted = |stats: RelayStatsRead| stats.opened + stats.refused == 12;
+    world.until("each is taken or refused", all_counted).await;
     let stats = world.relay.stats();
     assert_eq!((stats.opened, stats.refused), (5, 7));
 }

@@ -95,7 +95,7 @@ proptest! {
     /// promise not to vote.
     #[test]
     fn a_lease_ends_before_the_promise_it_stands_on(
-        asked in 0_u64..1_000_000, travel in 0_u64..10_000, later in 0_u64..1_000_000,
+        sent_at in 0_u64..1_000_000, travel in 0_u64..10_000, later in 0_u64..1_000_000,
         leader_rate in 910_u64..1_090, follower_rate in 910_u64..1_090,
     ) {
         let leader_clock = |real: u64| BootTime(real * leader_rate * 1_000);
@@ -105,9 +105,9 @@ proptest! {
         let mut leader = Guard::default();
         leader.begin_vote(&own, leader_clock(0));
         let mut follower = leader.clone();
-        prop_assert!(follower.promise(own.leader_id, follower_clock(asked + travel)));
-        leader.extend_lease(own.leader_id, leader_clock(asked));
-        let real = asked + travel + later;
+        prop_assert!(follower.promise(own.leader_id, follower_clock(sent_at + travel)));
+        leader.extend_lease(own.leader_id, leader_clock(sent_at));
+        let real = sent_at + travel + later;
         if follower.vote_waits(other.leader_id, follower_clock(real)).is_zero() {
             prop_assert!(leader.lease(own.leader_id, leader_clock(real)).is_none());
         }

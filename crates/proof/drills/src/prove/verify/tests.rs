@@ -26,8 +26,8 @@ fn calm(promise: Promise) -> Observed {
         fault_times: ProbeTimes {
             strike_us: 10 * SECOND - 1,
             down_us: 10 * SECOND,
-            mend_us: 20 * SECOND,
-            mended_us: 25 * SECOND,
+            heal_us: 20 * SECOND,
+            healed_us: 25 * SECOND,
             end_us: 30 * SECOND,
         },
         history: History {

@@ -60,7 +60,7 @@ struct Archiver<'a> {
     /// Every write acknowledged before this time is archived.
     until: UnixMillis,
     /// When this archiver last updated the backup's record in the catalog.
-    told: Instant,
+    recorded_at: Instant,
     held: Option<Instant>,
     /// When uploads to the archive began to fail.
     failing: Option<Instant>,
@@ -132,7 +132,7 @@ impl<'a> Archiver<'a> {
             bound: None,
             claims: VecDeque::new(),
             until,
-            told: Instant::now(),
+            recorded_at: Instant::now(),
             held: None,
             failing: None,
         };
@@ -158,7 +158,7 @@ impl<'a> Archiver<'a> {
         let file = self.describe(&first);
         self.store_file(&file, &first).await?;
         let run = self.run;
-        self.tell(|backup| records::log_begun(backup, run, &file, now))
+        self.update_record(|backup| records::log_begun(backup, run, &file, now))
             .await
     }
 
@@ -185,21 +185,21 @@ impl<'a> Archiver<'a> {
     }
 
     /// Applies `change` to the backup's record in the catalog. Fails once this archiver has been superseded.
-    async fn tell(
+    async fn update_record(
         &mut self,
         change: impl Fn(&ClusterBackup) -> Option<ClusterBackup>,
     ) -> Result<(), TransferError> {
-        let was_told = AtomicBool::new(false);
+        let was_recorded = AtomicBool::new(false);
         let noted = |backup: &ClusterBackup| {
             let next = change(backup);
-            was_told.store(next.is_some(), Ordering::Relaxed);
+            was_recorded.store(next.is_some(), Ordering::Relaxed);
             next
         };
         self.host.change_backup(self.resource_id, noted).await?;
-        if !was_told.load(Ordering::Relaxed) {
+        if !was_recorded.load(Ordering::Relaxed) {
             return Err(TransferError::Overruled);
         }
-        self.told = Instant::now();
+        self.recorded_at = Instant::now();
         Ok(())
     }
 
@@ -274,16 +274,16 @@ impl<'a> Archiver<'a> {
             let run = self.run;
             let until = self.until;
             let file = ArchivedFile { until, ..file };
-            self.tell(|backup| records::log_archived(backup, run, &file))
+            self.update_record(|backup| records::log_archived(backup, run, &file))
                 .await?;
             self.stored = file.end;
             self.spool.waiting.pop_front();
         }
-        if self.spool.is_empty() && self.told.elapsed() >= every {
+        if self.spool.is_empty() && self.recorded_at.elapsed() >= every {
             self.claim(self.stored);
             let run = self.run;
             let until = self.until;
-            self.tell(|backup| records::log_idle(backup, run, until))
+            self.update_record(|backup| records::log_idle(backup, run, until))
                 .await?;
         }
         Ok(())
@@ -335,7 +335,7 @@ impl<'a> Archiver<'a> {
         let why = why.unwrap_or_default();
         self.source.let_go().await;
         let run = self.run;
-        self.tell(|backup| records::log_ended(backup, run, &why))
+        self.update_record(|backup| records::log_ended(backup, run, &why))
             .await
     }
 }

@@ -110,8 +110,8 @@ impl Spool {
 
     /// Closes the open file, if its last entry is a timestamp.
     fn end_file(&mut self) -> Result<(), TransferError> {
-        let is_whole = |open: &mut Open| open.writer.end().is_some();
-        let Some(open) = self.open.take_if(is_whole) else {
+        let is_complete = |open: &mut Open| open.writer.end().is_some();
+        let Some(open) = self.open.take_if(is_complete) else {
             return Ok(());
         };
         let end = open.writer.end();

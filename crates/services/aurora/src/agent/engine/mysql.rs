@@ -148,7 +148,7 @@ impl ClusterServer for ClusterMysql {
         let mut lags = self.lags.lock().await;
         lags.refresh(&member.host, assignment).await;
         self.running
-            .tell_members(&lags.added_to(&assignment.members_told()))
+            .set_members(&lags.added_to(&assignment.reported_members()))
             .await
     }
 
@@ -284,9 +284,9 @@ impl Member {
                 instance: assignment.name().to_owned(),
                 version: aurora_version(assignment.cluster().settings.reported_version())
                     .to_owned(),
-                members: assignment.members_told(),
+                members: assignment.reported_members(),
             }),
-            token_desk: self.host.base.token_desk(&self.resource_id),
+            token_server: self.host.base.token_server(&self.resource_id),
         };
         let server = MysqlServer::new(host, paths, limits(assignment));
         let running = server.launch(config, &admin_password()).await?;
@@ -316,7 +316,7 @@ impl Member {
             role: self.writing(assignment, false)?,
             reads_only: false,
             aurora: None,
-            token_desk: None,
+            token_server: None,
         };
         let base = &self.host.base;
         let paths = MysqlPaths::new(place.root(), &base.account)?;
@@ -361,10 +361,10 @@ fn with_table_names(
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(parameters),
         Err(e) => return Err(EngineError::io("read the case setting of table names")(e)),
     };
-    let asked = parameters
+    let requested = parameters
         .get(LOWER_CASE)
         .map_or(AS_WRITTEN, String::as_str);
-    if asked != made_with {
+    if requested != made_with {
         parameters.insert(LOWER_CASE.to_owned(), made_with);
     }
     Ok(parameters)
@@ -422,11 +422,11 @@ fn lag_ms(state: &FollowState, behind_for: Option<Duration>) -> Option<u64> {
     if state.streaming && state.caught_up {
         return Some(0);
     }
-    let told = state.seconds.map(|seconds| (seconds + 1) * 1_000);
+    let reported = state.seconds.map(|seconds| (seconds + 1) * 1_000);
     let seen = behind_for.and_then(|time| u64::try_from(time.as_millis()).ok());
-    match (told, seen) {
-        (Some(told), Some(seen)) => Some(told.min(seen)),
-        (told, seen) => told.or(seen),
+    match (reported, seen) {
+        (Some(reported), Some(seen)) => Some(reported.min(seen)),
+        (reported, seen) => reported.or(seen),
     }
 }
 
@@ -437,11 +437,13 @@ mod tests {
     #[test]
     fn names_of_tables_stay_as_the_database_was_made() {
         let folder = tempfile::tempdir().unwrap();
-        let asked = BTreeMap::from([(LOWER_CASE.to_owned(), String::from("1"))]);
-        let kept = |asked: &BTreeMap<_, _>| with_table_names(folder.path(), asked.clone()).unwrap();
-        assert_eq!(kept(&asked), asked);
+        let requested = BTreeMap::from([(LOWER_CASE.to_owned(), String::from("1"))]);
+        let kept = |requested: &BTreeMap<_, _>| {
+            with_table_names(folder.path(), requested.clone()).unwrap()
+        };
+        assert_eq!(kept(&requested), requested);
         std::fs::write(folder.path().join(MADE_WITH), AS_WRITTEN).unwrap();
-        assert_eq!(kept(&asked)[LOWER_CASE], "0");
+        assert_eq!(kept(&requested)[LOWER_CASE], "0");
         assert_eq!(kept(&BTreeMap::new()), BTreeMap::new());
     }
 

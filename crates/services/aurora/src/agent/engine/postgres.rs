@@ -393,20 +393,20 @@ impl Member {
                 .or_insert_with(|| value.to_owned());
         }
         // These settings feed the Aurora SQL functions that drivers call (`functions.rs`).
-        let told = [
+        let events = [
             ("aurora.instance", assignment.name().to_owned()),
-            ("aurora.members", assignment.members_told()),
+            ("aurora.members", assignment.reported_members()),
         ];
-        parameters.extend(told.map(|(name, value)| (name.to_owned(), value)));
+        parameters.extend(events.map(|(name, value)| (name.to_owned(), value)));
         let settings = &assignment.cluster().settings;
         let version = &settings.engine_version;
         let master = &settings.master_username;
-        let asked = || {
+        let request = || {
             self.host
                 .base
                 .token_logins(version, master, &self.resource_id)
         };
-        let token_logins = wanted.token_logins.then(asked).unwrap_or_default();
+        let token_logins = wanted.token_logins.then(request).unwrap_or_default();
         PostgresConfig {
             listen,
             cluster_name: assignment.cluster().resource_id.to_lowercase(),

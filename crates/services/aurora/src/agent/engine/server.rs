@@ -278,7 +278,7 @@ impl Member {
             server,
             part,
             digest,
-            members: assignment.members_told(),
+            members: assignment.reported_members(),
             is_demoted: false,
             checkpoints: Checkpoints::default(),
             version: TakenVersion::new(recorded, &runs),

@@ -116,7 +116,7 @@ impl Filling<'_> {
         &self,
         attempt: &Attempt,
         groups: u32,
-    ) -> Result<(PageSink, super::source::Following), TransferError> {
+    ) -> Result<(PageSink, super::source::AbortOnDrop), TransferError> {
         let epoch = attempt.filling_epoch.ok_or(TransferError::Overruled)?;
         patiently(|| self.host.want_groups(&self.volume, groups)).await?;
         let (volume, following) = self.host.open_volume(&self.volume, epoch).await?;

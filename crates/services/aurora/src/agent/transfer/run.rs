@@ -126,7 +126,7 @@ async fn attempt(host: Arc<AuroraHost>, subject: Subject, number: u32, work: Wor
         }
         Err(e) => {
             tracing::warn!(?subject, number, error = %e, "a volume's pages could not be copied");
-            host.tell_failure(&subject, run, &e).await;
+            host.report_failure(&subject, run, &e).await;
         }
     }
 }
@@ -167,7 +167,7 @@ impl AuroraHost {
     }
 
     /// Records a snapshot's or restore's failure, retrying without limit: no other node can know that this attempt has stopped.
-    async fn tell_failure(&self, subject: &Subject, run: RunOf, why: &TransferError) {
+    async fn report_failure(&self, subject: &Subject, run: RunOf, why: &TransferError) {
         while let Err(e) = self.note_failure(subject, run, why).await {
             tracing::debug!(error = %e, "a failure cannot be recorded yet");
             tokio::time::sleep(POLL_EVERY).await;

@@ -30,9 +30,9 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 const CACHE_BYTES: usize = 4 << 20;
 
 /// Aborts a task when dropped.
-pub(in crate::agent) struct Following(AbortHandle);
+pub(in crate::agent) struct AbortOnDrop(AbortHandle);
 
-impl Drop for Following {
+impl Drop for AbortOnDrop {
     fn drop(&mut self) {
         self.0.abort();
     }
@@ -50,7 +50,7 @@ impl AuroraHost {
         self: &Arc<Self>,
         volume: &VolumeId,
         epoch: Option<Epoch>,
-    ) -> Result<(Arc<VolumeView>, Following), TransferError> {
+    ) -> Result<(Arc<VolumeView>, AbortOnDrop), TransferError> {
         // Keep the volume open until the read snapshot exists, so that segments learn the complete LSN.
         let _opened = match epoch {
             Some(epoch) => Some(self.open_volume(volume, epoch).await?),
@@ -82,7 +82,7 @@ impl AuroraHost {
         self: &Arc<Self>,
         id: u64,
         volume: &VolumeId,
-    ) -> Result<(Arc<VolumeView>, Following), TransferError> {
+    ) -> Result<(Arc<VolumeView>, AbortOnDrop), TransferError> {
         let view = VolumeView::open_acknowledged(
             self.caller.clone(),
             self.transfer_layout(volume)?,
@@ -91,8 +91,8 @@ impl AuroraHost {
             VIEW_WITHIN,
         );
         let view = Arc::new(view.await?);
-        let told = view.clone();
-        let following = self.follow(volume, move |layout| told.set_layout(layout));
+        let reported = view.clone();
+        let following = self.follow(volume, move |layout| reported.set_layout(layout));
         Ok((view, following))
     }
 
@@ -101,7 +101,7 @@ impl AuroraHost {
         self: &Arc<Self>,
         volume: &VolumeId,
         epoch: Epoch,
-    ) -> Result<(Arc<Volume>, Following), TransferError> {
+    ) -> Result<(Arc<Volume>, AbortOnDrop), TransferError> {
         let options = OpenOptions {
             own: self.base.config.node.clone(),
             epoch: VolumeEpoch(epoch.0),
@@ -113,12 +113,12 @@ impl AuroraHost {
         let opened = tokio::time::timeout(OPEN_WITHIN, opening).await;
         let late = |_| TransferError::Late("too few segments of the volume answer");
         let volume_open = Arc::new(opened.map_err(late)??);
-        let told = volume_open.clone();
+        let reported = volume_open.clone();
         // Pass on changes of segment placement, but not new protection groups. No epoch has fenced their segments yet, and this
         // restore attempt may be superseded.
         let following = self.follow(volume, move |layout| {
             if layout.groups.len() == groups {
-                told.set_layout(layout);
+                reported.set_layout(layout);
             }
         });
         Ok((volume_open, following))
@@ -128,17 +128,17 @@ impl AuroraHost {
     fn follow(
         self: &Arc<Self>,
         volume: &VolumeId,
-        tell: impl Fn(Layout) + Send + 'static,
-    ) -> Following {
+        report: impl Fn(Layout) + Send + 'static,
+    ) -> AbortOnDrop {
         let host = self.clone();
         let volume = volume.clone();
         let task = tokio::spawn(async move {
-            let mut told = None;
+            let mut reported = None;
             loop {
                 match layout_of(host.base.catalog.view(), &volume) {
-                    Ok(Some(layout)) if told.as_ref() != Some(&layout) => {
-                        told = Some(layout.clone());
-                        tell(layout);
+                    Ok(Some(layout)) if reported.as_ref() != Some(&layout) => {
+                        reported = Some(layout.clone());
+                        report(layout);
                     }
                     Ok(_) => {}
                     Err(e) => tracing::warn!(%volume, error = %e, "a layout cannot be read"),
@@ -146,7 +146,7 @@ impl AuroraHost {
                 tokio::time::sleep(POLL_EVERY).await;
             }
         });
-        Following(task.abort_handle())
+        AbortOnDrop(task.abort_handle())
     }
 
     /// Waits until a volume has so many protection groups.

@@ -84,7 +84,7 @@ async fn compare(
     Ok(TrialOutcome::Passed(Compared {
         lsn,
         pages,
-        percent: (!source.share.is_whole()).then_some(percent),
+        percent: (!source.share.is_complete()).then_some(percent),
         next_page: source.share.next_page(),
     }))
 }

@@ -64,7 +64,7 @@ impl Share {
     }
 
     /// Whether the range is the whole volume.
-    pub(super) fn is_whole(&self) -> bool {
+    pub(super) fn is_complete(&self) -> bool {
         self.range == (PageId(0)..END)
     }
 
@@ -117,13 +117,13 @@ mod tests {
         let ranges = [(); 4].map(|()| {
             let mut share = share(next.0, &volume);
             share.limit(2);
-            assert!(!share.is_whole() && share.sums.len() <= 2);
+            assert!(!share.is_complete() && share.sums.len() <= 2);
             next = share.next_page();
             (share.range.start.0, share.range.end.0)
         });
         assert_eq!(ranges, [(0, 70), (70, 900), (900, END.0), (0, 70)]);
         let mut small = share(0, &volume);
-        assert!(!small.limit(5) && small.is_whole());
+        assert!(!small.limit(5) && small.is_complete());
     }
 
     #[test]

@@ -199,7 +199,7 @@ async fn automated_backups_go_when_their_cluster_is_gone() {
         })
         .await;
     region.decide().await;
-    assert!(region.told().contains(&"DB cluster deleted".to_owned()));
+    assert!(region.events().contains(&"DB cluster deleted".to_owned()));
     region.decide_removals().await;
     let backup = region.backup().await;
     assert_eq!(backup.record.archiver, None);
@@ -243,7 +243,7 @@ async fn retention_waits_for_a_trial_until_its_node_is_lost() {
     assert_eq!(status(&region), SnapshotStatus::Deleting);
     let trials = region.backup().await.record.trials;
     assert_eq!((trials.running, trials.failure), (None, None));
-    assert!(region.told().iter().any(|t| t.contains("was abandoned")));
+    assert!(region.events().iter().any(|t| t.contains("was abandoned")));
 }
 
 #[tokio::test]
@@ -282,7 +282,12 @@ async fn a_trial_ends_without_an_event_before_the_backups_of_its_cluster_go() {
     region.decide_removals().await;
     let backup = region.backup().await.record;
     assert!(!backup.going.is_empty() && backup.trials.running.is_none());
-    assert!(!region.told().iter().any(|told| told.contains("trial")));
+    assert!(
+        !region
+            .events()
+            .iter()
+            .any(|events| events.contains("trial"))
+    );
 }
 
 #[tokio::test]

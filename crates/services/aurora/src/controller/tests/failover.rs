@@ -29,12 +29,12 @@ async fn a_lost_writer_is_replaced_by_a_reader_at_the_next_epoch() {
     assert_eq!(targets("rds-cluster:c"), [address(2)]);
     assert_eq!(targets("rds-cluster-ro:c"), [address(3)]);
     assert!(targets("rds:m1").is_empty());
-    let told = region.told();
+    let events = region.events();
     for message in [
         "Started cross AZ failover to DB instance: m2",
         "Completed failover to DB instance: m2",
     ] {
-        assert!(told.contains(&message.to_owned()), "{told:?}");
+        assert!(events.contains(&message.to_owned()), "{events:?}");
     }
 
     region.away.clear();
@@ -63,8 +63,8 @@ async fn a_dead_engine_without_readers_is_mounted_again_where_it_was() {
     let cluster = region.cluster().await.record;
     assert_eq!(cluster.members["m1"].node, Some(node("a-1")));
     assert_eq!(cluster.serving, Some(Epoch(2)));
-    let told = region.told();
-    assert!(told.contains(&"Promoting previous primary again: m1".to_owned()));
+    let events = region.events();
+    assert!(events.contains(&"Promoting previous primary again: m1".to_owned()));
 }
 
 #[tokio::test]
@@ -141,7 +141,12 @@ async fn an_ordered_failover_whose_target_is_lost_is_dropped() {
         (Some("m1"), Epoch(1))
     );
     assert_eq!(cluster.status, ClusterStatus::Available);
-    assert!(region.told().iter().any(|m| m.contains("failover failed")));
+    assert!(
+        region
+            .events()
+            .iter()
+            .any(|m| m.contains("failover failed"))
+    );
 }
 
 #[tokio::test]

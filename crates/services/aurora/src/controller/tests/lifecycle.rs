@@ -8,7 +8,7 @@ use quorate_rds::clusters::fixture::address;
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesired, Volume};
 use quorate_rds::model::{Desired, PasswordVerifier, Status};
 
-use super::region::{Region, asked, node};
+use super::region::{Region, new_cluster, node};
 
 #[tokio::test]
 async fn a_new_cluster_is_available_before_it_has_members() {
@@ -16,7 +16,7 @@ async fn a_new_cluster_is_available_before_it_has_members() {
     let volume = region.volume().await.record;
     assert_eq!(volume.groups.len(), 1);
     assert_eq!(volume.groups[0].sets[0].len(), 6);
-    assert_eq!(region.told(), ["DB cluster created"]);
+    assert_eq!(region.events(), ["DB cluster created"]);
     let writer = region.endpoint("rds-cluster:c").unwrap();
     assert!(writer.targets.is_empty());
 }
@@ -40,7 +40,7 @@ async fn members_spread_over_zones_and_the_first_one_writes() {
 
 #[tokio::test]
 async fn a_member_goes_to_the_zone_asked_for() {
-    let mut cluster = asked(1);
+    let mut cluster = new_cluster(1);
     cluster.members.get_mut("m1").unwrap().zone = Some(node("c-1").zone());
     let region = Region::new(&cluster).await;
     region.settle().await;
@@ -80,7 +80,7 @@ async fn a_cluster_stops_and_starts_at_an_epoch_of_its_own() {
     assert_eq!(started.status, ClusterStatus::Available);
     assert_eq!(started.members["m2"].status, Status::Available);
     assert_eq!(started.serving, Some(Epoch(2)));
-    assert!(region.told().contains(&"DB cluster started".to_owned()));
+    assert!(region.events().contains(&"DB cluster started".to_owned()));
 }
 
 #[tokio::test]
@@ -113,7 +113,7 @@ async fn the_last_member_leaves_its_data_to_the_next_one() {
     assert_eq!(empty.epoch, Epoch(2), "nobody mounts at epoch 1 again");
     region
         .change(|cluster| {
-            let member = asked(1).members.remove("m1").unwrap();
+            let member = new_cluster(1).members.remove("m1").unwrap();
             cluster.members.insert("m1".into(), member);
         })
         .await;
@@ -131,7 +131,7 @@ async fn a_member_that_is_added_while_the_last_one_leaves_is_the_writer() {
             // The member's node has cleaned up the deleted member, and the controller has not polled since.
             last.node = None;
             last.address = None;
-            let member = asked(2).members.remove("m2").unwrap();
+            let member = new_cluster(2).members.remove("m2").unwrap();
             cluster.members.insert("m2".into(), member);
         })
         .await;
@@ -158,7 +158,7 @@ async fn a_deleted_cluster_goes_with_its_volume_and_endpoints() {
     for id in ["rds-cluster:c", "rds-cluster-ro:c", "rds:m1"] {
         assert_eq!(region.endpoint(id), None, "{id}");
     }
-    assert!(region.told().contains(&"DB cluster deleted".to_owned()));
+    assert!(region.events().contains(&"DB cluster deleted".to_owned()));
 }
 
 #[tokio::test]
@@ -290,9 +290,9 @@ async fn a_cluster_moves_to_a_port_only_while_no_other_endpoint_has_it() {
     };
     let txn = Txn::new().insert("rds:other", &other);
     region.catalog.commit(txn).await.unwrap();
-    for (asked, at) in [(7_000, before), (7_001, 7_001.into())] {
+    for (requested, at) in [(7_000, before), (7_001, 7_001.into())] {
         region
-            .change(|c| c.pending.endpoint = Some(asked.into()))
+            .change(|c| c.pending.endpoint = Some(requested.into()))
             .await;
         region.settle().await;
         let cluster = region.cluster().await.record;
@@ -302,10 +302,11 @@ async fn a_cluster_moves_to_a_port_only_while_no_other_endpoint_has_it() {
         );
         assert_eq!(region.endpoint("rds-cluster:c").unwrap().at, at);
     }
-    let told = region.told();
+    let events = region.events();
     assert!(
-        told.iter()
-            .any(|told| told.contains("keeps its port: 7000")),
-        "{told:?}"
+        events
+            .iter()
+            .any(|events| events.contains("keeps its port: 7000")),
+        "{events:?}"
     );
 }

@@ -62,7 +62,7 @@ pub(super) fn node(name: &str) -> NodeId {
 }
 
 /// A cluster as the API writes it, with members that are not yet placed on nodes.
-pub(super) fn asked(members: u16) -> Cluster {
+pub(super) fn new_cluster(members: u16) -> Cluster {
     let mut cluster = fixture::cluster(members);
     cluster.status = ClusterStatus::Creating;
     cluster.epoch = Epoch::FIRST;
@@ -133,7 +133,7 @@ impl Region {
 
     /// A region whose cluster is running.
     pub(super) async fn running(members: u16) -> Region {
-        let region = Region::new(&asked(members)).await;
+        let region = Region::new(&new_cluster(members)).await;
         region.settle().await;
         let cluster = region.cluster().await.record;
         assert_eq!(cluster.status, ClusterStatus::Available);
@@ -168,7 +168,7 @@ impl Region {
         stored.map(|stored| stored.record)
     }
 
-    pub(super) fn told(&self) -> Vec<String> {
+    pub(super) fn events(&self) -> Vec<String> {
         let events: Vec<Stored<Event>> = self.catalog.view().list().unwrap();
         events.into_iter().map(|e| e.record.message).collect()
     }

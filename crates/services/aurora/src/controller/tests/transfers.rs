@@ -9,7 +9,7 @@ use quorate_rds::clusters::{fixture, records};
 use quorate_rds::model::Desired;
 use quorate_rds::model::SnapshotStatus;
 
-use super::region::{Region, asked};
+use super::region::{Region, new_cluster};
 
 fn snapshot(is_final: bool) -> ClusterSnapshot {
     let cluster = fixture::cluster(0);
@@ -164,7 +164,7 @@ async fn a_deleted_cluster_goes_when_its_final_snapshot_is_there() {
     assert!(epoch < reading && reading < after, "an epoch for itself");
     region.change_snapshot(taken).await;
     region.settle().await;
-    assert!(region.told().contains(&"DB cluster deleted".to_owned()));
+    assert!(region.events().contains(&"DB cluster deleted".to_owned()));
 }
 
 #[tokio::test]
@@ -191,13 +191,13 @@ async fn a_deleted_cluster_stays_when_its_final_snapshot_fails() {
     let cluster = region.cluster().await.record;
     assert_eq!(cluster.desired, Desired::Running);
     assert_eq!(cluster.status, ClusterStatus::Available);
-    let told = region.told().join(" ");
-    assert!(told.contains("was not deleted: its final snapshot s failed: no room"));
+    let events = region.events().join(" ");
+    assert!(events.contains("was not deleted: its final snapshot s failed: no room"));
 }
 
 #[tokio::test]
 async fn a_restored_cluster_has_no_writer_before_its_volume_is_filled() {
-    let mut cluster = asked(1);
+    let mut cluster = new_cluster(1);
     cluster.restore = Some(restore());
     let region = Region::new(&cluster).await;
     region.settle().await;
@@ -233,7 +233,7 @@ async fn a_restored_cluster_has_no_writer_before_its_volume_is_filled() {
 
 #[tokio::test]
 async fn a_restore_that_cannot_be_made_ends_with_its_reason() {
-    let mut cluster = asked(0);
+    let mut cluster = new_cluster(0);
     cluster.restore = Some(restore());
     let region = Region::new(&cluster).await;
     for number in 1..=5_u64 {

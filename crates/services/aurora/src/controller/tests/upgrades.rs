@@ -6,7 +6,7 @@ use quorate_rds::model::{MajorUpgrade, MemberState, SnapshotStatus, Status, Upgr
 
 use super::region::Region;
 
-async fn asked() -> Region {
+async fn region_with_upgrade() -> Region {
     let mut region = Region::running(2).await;
     region.backs_up = true;
     region.decide().await;
@@ -51,7 +51,7 @@ async fn end_snapshot(region: &Region, id: &str, status: SnapshotStatus) {
 
 #[tokio::test]
 async fn the_data_is_saved_before_it_is_brought_over() {
-    let region = asked().await;
+    let region = region_with_upgrade().await;
     assert_eq!(stage(&region).await, Some(UpgradeStage::Checking));
     let cluster = region.cluster().await.record;
     assert!(cluster.pending.is_empty() && !cluster.pending.apply_now);
@@ -79,7 +79,7 @@ async fn the_data_is_saved_before_it_is_brought_over() {
 
 #[tokio::test]
 async fn a_cluster_whose_data_cannot_be_saved_keeps_its_version() {
-    let region = asked().await;
+    let region = region_with_upgrade().await;
     check(&region).await;
     let Some(UpgradeStage::Saving(id)) = stage(&region).await else {
         panic!("a snapshot comes first");
@@ -90,17 +90,18 @@ async fn a_cluster_whose_data_cannot_be_saved_keeps_its_version() {
         (cluster.status, stage(&region).await),
         (ClusterStatus::Available, None)
     );
-    let told = region.told();
+    let events = region.events();
     assert!(
-        told.iter()
-            .any(|told| told.contains("is not upgraded to version 17.5")),
-        "{told:?}"
+        events
+            .iter()
+            .any(|events| events.contains("is not upgraded to version 17.5")),
+        "{events:?}"
     );
 }
 
 #[tokio::test]
 async fn the_later_version_begins_with_the_next_epoch() {
-    let region = asked().await;
+    let region = region_with_upgrade().await;
     let before = region.cluster().await.record;
     let writer = before.writer.clone().unwrap();
     let node = before.members[&writer].node.clone().unwrap();

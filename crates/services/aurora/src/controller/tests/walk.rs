@@ -10,7 +10,7 @@ use quorate_rds::clusters::model::{Cluster, ClusterOrder, ClusterStatus, MemberD
 use quorate_rds::clusters::records;
 use quorate_rds::model::{Desired, Status};
 
-use super::region::{Region, asked, desire, node};
+use super::region::{Region, desire, new_cluster, node};
 
 const NODES: [&str; 4] = ["a-1", "a-2", "b-1", "c-1"];
 const MEMBERS: [&str; 3] = ["m1", "m2", "m3"];
@@ -104,7 +104,7 @@ impl Walk {
             }
             Act::Add(n) if cluster.desired == Desired::Running => {
                 let id = MEMBERS[*n];
-                let added = asked(3).members.remove(id).unwrap();
+                let added = new_cluster(3).members.remove(id).unwrap();
                 let add = |cluster: &mut Cluster| {
                     cluster.members.entry(id.to_owned()).or_insert(added);
                 };

@@ -32,7 +32,7 @@ impl<'j> Fields<'j> {
     pub(crate) fn get(&self, name: &str) -> Option<&'j Json<'j>> {
         let mut found = None;
         for member in self.members.iter().filter(|m| m.name == name) {
-            member.asked.store(true, Ordering::Relaxed);
+            member.is_read.store(true, Ordering::Relaxed);
             found = Some(&member.value);
         }
         found.filter(|v| !v.is_null())

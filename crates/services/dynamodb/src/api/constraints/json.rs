@@ -39,7 +39,7 @@ pub(crate) struct Member<'a> {
     pub(super) name: Cow<'a, str>,
     pub(super) value: Json<'a>,
     /// Whether the handler has read this field.
-    pub(super) asked: AtomicBool,
+    pub(super) is_read: AtomicBool,
 }
 
 impl Member<'_> {
@@ -49,7 +49,7 @@ impl Member<'_> {
         if self.value.is_null() || !self.name.starts_with(|c: char| c.is_ascii_uppercase()) {
             return None;
         }
-        if self.asked.load(Ordering::Relaxed) {
+        if self.is_read.load(Ordering::Relaxed) {
             self.value.unasked()
         } else {
             Some(&self.name)
@@ -159,8 +159,12 @@ impl<'de> Visitor<'de> for Seed<'_> {
         let mut members = Vec::new();
         while let Some(name) = map.next_key_seed(Name)? {
             let value = map.next_value_seed(self)?;
-            let asked = AtomicBool::new(false);
-            members.push(Member { name, value, asked });
+            let is_read = AtomicBool::new(false);
+            members.push(Member {
+                name,
+                value,
+                is_read,
+            });
         }
         Ok(Json::Map(members))
     }

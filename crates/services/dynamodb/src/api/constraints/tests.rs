@@ -125,7 +125,7 @@ fn the_last_of_a_name_counts_and_null_is_absent() {
 
 #[test]
 fn a_member_that_nobody_asked_for_is_told() {
-    let told = |json: &'static str| {
+    let reported = |json: &'static str| {
         let bytes = Bytes::from_static(json.as_bytes());
         let body = Body::parse(&bytes).unwrap();
         let fields = body.fields();
@@ -140,11 +140,11 @@ fn a_member_that_nobody_asked_for_is_told() {
             "One or more parameter values were invalid: This region does not offer {name}: it must not be specified"
         ))
     };
-    assert_eq!(told(r#"{"Name":"a","Tags":[{"Key":"k"}]}"#), None);
-    assert_eq!(told(r#"{"Name":"a","Other":null,"comment":"x"}"#), None);
-    assert_eq!(told(r#"{"Name":"a","Other":[]}"#), unknown("Other"));
+    assert_eq!(reported(r#"{"Name":"a","Tags":[{"Key":"k"}]}"#), None);
+    assert_eq!(reported(r#"{"Name":"a","Other":null,"comment":"x"}"#), None);
+    assert_eq!(reported(r#"{"Name":"a","Other":[]}"#), unknown("Other"));
     assert_eq!(
-        told(r#"{"Tags":[{"Key":"k"},{"Key":"k","Colour":1}]}"#),
+        reported(r#"{"Tags":[{"Key":"k"},{"Key":"k","Colour":1}]}"#),
         unknown("Colour")
     );
 }
@@ -163,7 +163,7 @@ fn places_are_written_as_aws_writes_them() {
 
 #[test]
 fn the_newer_layer_speaks_first_and_alone() {
-    let told = |name: &str, limit: i64, key: Option<&str>| {
+    let reported = |name: &str, limit: i64, key: Option<&str>| {
         let mut violations = Violations::newer();
         check_table_name(&mut violations, Some(name));
         violations.one_of(&Place::of("ReturnValues"), "INVALID", &["NONE"]);
@@ -175,45 +175,47 @@ fn the_newer_layer_speaks_first_and_alone() {
     let empty = format!("Value at 'TableName' {at_least} length greater than or equal to 1");
     let limit = format!("Value at 'Limit' {at_least} value greater than or equal to 1");
     assert_eq!(
-        told("", 1, Some("k")),
+        reported("", 1, Some("k")),
         format!("1 validation error detected: {empty}")
     );
     assert_eq!(
-        told("", 0, Some("k")),
+        reported("", 0, Some("k")),
         format!("2 validation errors detected: {limit}; {empty}")
     );
-    assert!(told("ab", 1, Some("k")).starts_with(&format!(
+    assert!(reported("ab", 1, Some("k")).starts_with(&format!(
         "2 validation errors detected: Value 'ab' at 'tableName' {at_least} length greater than or equal to 3; "
     )));
-    assert!(told("", 1, None).starts_with("3 validation errors detected: Value '' at 'tableName'"));
+    assert!(
+        reported("", 1, None).starts_with("3 validation errors detected: Value '' at 'tableName'")
+    );
 }
 
 #[test]
 fn names_of_tables_in_operations_on_items() {
-    let told = |name: Option<&str>| {
+    let reported = |name: Option<&str>| {
         let mut violations = Violations::new();
         check_table_name(&mut violations, name);
         violations.finish().err().map(|e| e.message)
     };
     let expected = |what: &str| Some(format!("1 validation error detected: {what}"));
-    assert_eq!(told(Some("orders")), None);
+    assert_eq!(reported(Some("orders")), None);
     assert_eq!(
-        told(Some("arn:aws:dynamodb:us-east-1:1:table/x")),
+        reported(Some("arn:aws:dynamodb:us-east-1:1:table/x")),
         None,
         "an ARN is looked at when it is resolved"
     );
     assert_eq!(
-        told(None),
+        reported(None),
         expected("Value null at 'tableName' failed to satisfy constraint: Member must not be null")
     );
     assert_eq!(
-        told(Some("")),
+        reported(Some("")),
         expected(
             "Value '' at 'tableName' failed to satisfy constraint: Member must have length greater than or equal to 1"
         )
     );
     assert_eq!(
-        told(Some("bad table!@#")),
+        reported(Some("bad table!@#")),
         expected(
             "Value 'bad table!@#' at 'tableName' failed to satisfy constraint: Member must satisfy regular expression \
              pattern: [a-zA-Z0-9_.-]+"

@@ -6,7 +6,7 @@ use crate::api::constraints::place::Place;
 use crate::api::error::ApiError;
 
 /// AWS reports at most ten violations.
-const TOLD_MAX: usize = 10;
+const REPORTED_MAX: usize = 10;
 
 /// Collects constraint violations.
 ///
@@ -47,7 +47,7 @@ impl Violations {
     /// Records a violation if the required parameter is missing.
     pub(crate) fn required<T: ?Sized>(&mut self, at: &Place<'_>, value: Option<&T>) {
         if value.is_none() {
-            let text = told("null", at, "Member must not be null");
+            let text = violation("null", at, "Member must not be null");
             self.push(text, None, true);
         }
     }
@@ -58,17 +58,17 @@ impl Violations {
         self.size(at, length, min, max, || text.to_owned());
     }
 
-    /// Records a violation unless the collection's size is from `min` to `max`. `shown` formats the collection for the message.
+    /// Records a violation unless the collection's size is from `min` to `max`. `display` formats the collection for the message.
     pub(crate) fn size(
         &mut self,
         at: &Place<'_>,
         size: usize,
         min: usize,
         max: usize,
-        shown: impl FnOnce() -> String,
+        display: impl FnOnce() -> String,
     ) {
         if let Some(constraint) = size_constraint(size, min, max) {
-            self.outside(format_args!("'{}'", shown()), at, &constraint);
+            self.outside(format_args!("'{}'", display()), at, &constraint);
         }
     }
 
@@ -123,7 +123,7 @@ impl Violations {
 
     /// Adds a violation with the message of AWS's older validation layer; `value` is `null` or in quotes.
     pub(crate) fn add(&mut self, value: impl Display, at: &Place<'_>, constraint: impl Display) {
-        self.push(told(value, at, constraint), None, false);
+        self.push(violation(value, at, constraint), None, false);
     }
 
     /// Records the violation of a length or range constraint, in the wording of both AWS's older and newer request validators.
@@ -131,11 +131,11 @@ impl Violations {
         let name = at.top_name().filter(|_| self.newer);
         let newer = name
             .map(|name| format!("Value at '{name}' failed to satisfy constraint: {constraint}"));
-        self.push(told(value, at, constraint), newer, false);
+        self.push(violation(value, at, constraint), newer, false);
     }
 
     fn push(&mut self, text: String, newer: Option<String>, missing: bool) {
-        if self.found.len() < TOLD_MAX {
+        if self.found.len() < REPORTED_MAX {
             self.found.push(Violation {
                 text,
                 newer,
@@ -149,19 +149,19 @@ impl Violations {
     /// # Errors
     /// `ValidationException` with all violations of the validation layer that applies.
     pub(crate) fn finish(self) -> Result<(), ApiError> {
-        let mut told: Vec<&str> = Vec::new();
+        let mut reported: Vec<&str> = Vec::new();
         if !self.found.iter().any(|v| v.missing) {
-            told.extend(self.found.iter().filter_map(|v| v.newer.as_deref()));
-            told.sort_unstable();
+            reported.extend(self.found.iter().filter_map(|v| v.newer.as_deref()));
+            reported.sort_unstable();
         }
-        if told.is_empty() {
-            told.extend(self.found.iter().map(|v| v.text.as_str()));
+        if reported.is_empty() {
+            reported.extend(self.found.iter().map(|v| v.text.as_str()));
         }
-        match told.len() {
+        match reported.len() {
             0 => Ok(()),
             count => {
                 let errors = if count == 1 { "error" } else { "errors" };
-                let found = told.join("; ");
+                let found = reported.join("; ");
                 Err(ApiError::validation(format!(
                     "{count} validation {errors} detected: {found}"
                 )))
@@ -185,6 +185,6 @@ fn size_constraint(size: usize, min: usize, max: usize) -> Option<String> {
     }
 }
 
-fn told(value: impl Display, at: &Place<'_>, constraint: impl Display) -> String {
+fn violation(value: impl Display, at: &Place<'_>, constraint: impl Display) -> String {
     format!("Value {value} at '{at}' failed to satisfy constraint: {constraint}")
 }

@@ -214,11 +214,11 @@ fn count(context: &Context<'_>, of: Of, metric: &'static str, units: Units) {
 /// `TransactionCanceledException` with a reason for each action.
 pub(crate) async fn all(
     context: &Context<'_>,
-    asked: impl Iterator<Item = impl Future<Output = Result<Admitted, ApiError>>>,
+    request: impl Iterator<Item = impl Future<Output = Result<Admitted, ApiError>>>,
 ) -> Result<Vec<Admitted>, ApiError> {
     let mut admitted = Vec::new();
     let mut reasons = Vec::new();
-    for one in asked {
+    for one in request {
         match one.await {
             Ok(one) => {
                 admitted.push(one);

@@ -33,7 +33,7 @@ struct Part {
     projection: Option<Projection>,
     freshness: Freshness,
     keys: Vec<(Item, Position)>,
-    asked: KeysInput,
+    input: KeysInput,
 }
 
 /// The result of reading one key.
@@ -46,8 +46,8 @@ pub(crate) async fn batch_get_item(
     let input: BatchGetInput = read(bytes)?;
     checks::batch_get(&input)?;
     let report = Report::of(input.return_consumed_capacity.as_deref());
-    let asked = input.request_items.unwrap_or_default();
-    let count: usize = asked
+    let requested = input.request_items.unwrap_or_default();
+    let count: usize = requested
         .values()
         .map(|t| t.keys.as_ref().map_or(0, Vec::len))
         .sum();
@@ -57,7 +57,7 @@ pub(crate) async fn batch_get_item(
         ));
     }
     let mut parts = Vec::new();
-    for (text, keys) in asked {
+    for (text, keys) in requested {
         parts.push(part(context, &text, keys)?);
     }
     let mut fetched = fetch_all(context, &parts).await?;
@@ -70,7 +70,7 @@ pub(crate) async fn batch_get_item(
         let taken = take(part, of_part, &mut space)?;
         responses.insert(part.name.clone(), Value::Array(taken.items));
         if !taken.left.is_empty() {
-            unprocessed.insert(part.name.clone(), again(&part.asked, taken.left));
+            unprocessed.insert(part.name.clone(), again(&part.input, taken.left));
         }
         capacity.extend(taken.consumed.json(&part.name, report, None));
     }
@@ -83,12 +83,12 @@ pub(crate) async fn batch_get_item(
     Ok(body(&answer))
 }
 
-fn part(context: &Context<'_>, text: &str, asked: KeysInput) -> Result<Part, ApiError> {
+fn part(context: &Context<'_>, text: &str, input: KeysInput) -> Result<Part, ApiError> {
     let name = checks::table_name(context, Some(text))?;
     let projection = projection(
-        asked.projection_expression.as_deref(),
-        asked.attributes_to_get.as_deref(),
-        &asked.expression_attribute_names,
+        input.projection_expression.as_deref(),
+        input.attributes_to_get.as_deref(),
+        &input.expression_attribute_names,
     )?;
     let table = target::table(context, name)?;
     let schema = table.table.record.schema();
@@ -97,7 +97,7 @@ fn part(context: &Context<'_>, text: &str, asked: KeysInput) -> Result<Part, Api
         projection.iter().flat_map(Projection::paths),
     )?;
     let mut keys: Vec<(Item, Position)> = Vec::new();
-    for key in asked.keys.iter().flatten() {
+    for key in input.keys.iter().flatten() {
         schema.check_key(&key.0)?;
         if keys.iter().any(|(earlier, _)| *earlier == key.0) {
             return Err(duplicates());
@@ -108,9 +108,9 @@ fn part(context: &Context<'_>, text: &str, asked: KeysInput) -> Result<Part, Api
         name: text.to_owned(),
         route: table,
         projection,
-        freshness: freshness(asked.consistent_read),
+        freshness: freshness(input.consistent_read),
         keys,
-        asked,
+        input,
     })
 }
 
@@ -208,19 +208,19 @@ fn take(part: &Part, fetched: Vec<Fetched>, space: &mut ResponseBudget) -> Resul
 }
 
 /// A table's entry in `UnprocessedKeys`: its request, with the remaining keys.
-fn again(asked: &KeysInput, left: Vec<Item>) -> Value {
+fn again(requested: &KeysInput, left: Vec<Item>) -> Value {
     let mut part = Map::new();
     part.insert(String::from("Keys"), left.iter().map(item_value).collect());
-    if let Some(consistent) = asked.consistent_read {
+    if let Some(consistent) = requested.consistent_read {
         part.insert(String::from("ConsistentRead"), json!(consistent));
     }
-    if let Some(text) = &asked.projection_expression {
+    if let Some(text) = &requested.projection_expression {
         part.insert(String::from("ProjectionExpression"), json!(text));
     }
-    if let Some(names) = &asked.expression_attribute_names {
+    if let Some(names) = &requested.expression_attribute_names {
         part.insert(String::from("ExpressionAttributeNames"), json!(names));
     }
-    if let Some(attributes) = &asked.attributes_to_get {
+    if let Some(attributes) = &requested.attributes_to_get {
         part.insert(String::from("AttributesToGet"), json!(attributes));
     }
     Value::Object(part)

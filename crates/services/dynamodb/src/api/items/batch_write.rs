@@ -47,8 +47,8 @@ pub(crate) async fn batch_write_item(
     checks::batch_write(&input)?;
     let report = Report::of(input.return_consumed_capacity.as_deref());
     let sized = input.return_item_collection_metrics.as_deref() == Some("SIZE");
-    let asked = input.request_items.unwrap_or_default();
-    let count: usize = asked.values().map(Vec::len).sum();
+    let requested = input.request_items.unwrap_or_default();
+    let count: usize = requested.values().map(Vec::len).sum();
     if count > WRITES_MAX {
         return Err(ApiError::validation(
             "Too many items requested for the BatchWriteItem call",
@@ -56,7 +56,7 @@ pub(crate) async fn batch_write_item(
     }
     let mut parts = Vec::new();
     let mut writes = Vec::new();
-    for (text, requests) in asked {
+    for (text, requests) in requested {
         let name = checks::table_name(context, Some(&text))?.to_owned();
         let route = target::table(context, &name)?;
         for request in requests {

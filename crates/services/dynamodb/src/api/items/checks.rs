@@ -189,12 +189,12 @@ pub(crate) fn batch_write(input: &BatchWriteInput) -> Result<(), ApiError> {
         for (name, writes) in tables {
             if !(1..=25).contains(&writes.len()) {
                 // AWS's error message prints the writes in its server's internal notation.
-                let shown = match writes.len() {
+                let view = match writes.len() {
                     0 => String::new(),
                     count => format!("{count} WriteRequest"),
                 };
                 violations.add(
-                    format_args!("'{{{name}=[{shown}]}}'"),
+                    format_args!("'{{{name}=[{view}]}}'"),
                     &at,
                     "Map value must satisfy constraint: [Member must have length less than or equal to 25, Member must \
                      have length greater than or equal to 1]",

@@ -42,8 +42,9 @@ fn unknown_member(text: &str) -> Option<&str> {
 
 /// Translates serde's type error into AWS's message. Empty if the body is not JSON.
 fn shape_words(text: &str) -> String {
-    let told = text.strip_prefix("invalid type: ");
-    let Some((found, expected)) = told.and_then(|told| told.split_once(", expected ")) else {
+    let message = text.strip_prefix("invalid type: ");
+    let Some((found, expected)) = message.and_then(|message| message.split_once(", expected "))
+    else {
         return String::new();
     };
     let kind = found.split(' ').next().unwrap_or_default();

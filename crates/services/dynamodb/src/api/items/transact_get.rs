@@ -119,7 +119,7 @@ pub(crate) fn check_distinct(wanted: &[Wanted]) -> Result<(), ApiError> {
 /// fit its table cancels the transaction.
 fn plan(context: &Context<'_>, items: Vec<TransactGetItemInput>) -> Result<Vec<Wanted>, ApiError> {
     let gets: Vec<GetInput> = items.into_iter().flat_map(|item| item.get).collect();
-    let mut asked = Vec::with_capacity(gets.len());
+    let mut requested = Vec::with_capacity(gets.len());
     for get in &gets {
         let projection = projection(
             get.projection_expression.as_deref(),
@@ -127,9 +127,9 @@ fn plan(context: &Context<'_>, items: Vec<TransactGetItemInput>) -> Result<Vec<W
             &get.expression_attribute_names,
         )?;
         let name = checks::table_name(context, get.table_name.as_deref())?;
-        asked.push((name, projection));
+        requested.push((name, projection));
     }
-    let schemas = asked
+    let schemas = requested
         .iter()
         .map(|(name, projection)| {
             let table = target::table(context, name)?;
@@ -149,7 +149,7 @@ fn plan(context: &Context<'_>, items: Vec<TransactGetItemInput>) -> Result<Vec<W
     let reasons = fits.map(|(schema, key)| schema.check_key(key).err().map(ApiError::from));
     cancel_for(&reasons.collect())?;
     let mut wanted = Vec::with_capacity(keys.len());
-    for (((name, projection), schema), key) in asked.into_iter().zip(&schemas).zip(keys) {
+    for (((name, projection), schema), key) in requested.into_iter().zip(&schemas).zip(keys) {
         wanted.push(Wanted {
             position: target::of_key(name, schema, &key)?,
             key,
@@ -170,7 +170,7 @@ pub(crate) async fn snapshot(
     let tables = wanted.iter();
     let tables = tables.map(|one| target::table(context, &one.position.table));
     let tables = tables.collect::<Result<Vec<_>, _>>()?;
-    let asked = (0..wanted.len()).map(|at| {
+    let requested = (0..wanted.len()).map(|at| {
         admission::read(
             context,
             &tables[at],
@@ -179,7 +179,7 @@ pub(crate) async fn snapshot(
             move |name| wanted[at].key.get(name),
         )
     });
-    let admitted = admission::all(context, asked).await?;
+    let admitted = admission::all(context, requested).await?;
     let found = unchanged(context, wanted).await?;
     for (admitted, found) in admitted.into_iter().zip(&found) {
         let units = Units::read(found.bytes, true);

@@ -120,9 +120,9 @@ pub(crate) async fn admit(
     context: &Context<'_>,
     planned: &[Planned],
 ) -> Result<Vec<Admitted>, ApiError> {
-    let asked = planned.iter();
-    let asked = asked.map(|one| admission::write(context, &one.table, &one.action.write));
-    admission::all(context, asked).await
+    let requested = planned.iter();
+    let requested = requested.map(|one| admission::write(context, &one.table, &one.action.write));
+    admission::all(context, requested).await
 }
 
 /// Executes the planned transaction, at most once per idempotency token.
@@ -279,18 +279,21 @@ fn plan(
         .map(only_one)
         .collect::<Result<Vec<_>, _>>()?;
     let names: Vec<Option<String>> = given.iter_mut().map(|(_, i)| i.table_name.take()).collect();
-    let asked = given.into_iter().zip(&names);
-    let asked = asked.map(|((verb, input), name)| parse(context, name.as_deref(), verb, input));
-    let asked = asked.collect::<Result<Vec<_>, _>>()?;
-    let tables = asked.iter().map(|one| target::table(context, one.table));
+    let requested = given.into_iter().zip(&names);
+    let requested =
+        requested.map(|((verb, input), name)| parse(context, name.as_deref(), verb, input));
+    let requested = requested.collect::<Result<Vec<_>, _>>()?;
+    let tables = requested
+        .iter()
+        .map(|one| target::table(context, one.table));
     let tables = tables.collect::<Result<Vec<_>, _>>()?;
-    for (one, table) in asked.iter().zip(&tables) {
+    for (one, table) in requested.iter().zip(&tables) {
         let record = &table.table.record;
         check_values(record, &record.schema(), &one.write)?;
     }
-    let mut planned = Vec::with_capacity(asked.len());
+    let mut planned = Vec::with_capacity(requested.len());
     let mut reasons = Reasons::new();
-    for (one, table) in asked.into_iter().zip(tables) {
+    for (one, table) in requested.into_iter().zip(tables) {
         match place(one, table) {
             Ok(one) => {
                 planned.push(one);

@@ -73,18 +73,18 @@ async fn write_item(context: &Context<'_>, bytes: &Bytes, verb: Verb) -> Result<
     let report = Report::of(input.return_consumed_capacity.as_deref());
     let metrics = input.return_item_collection_metrics.as_deref() == Some("SIZE");
     let show_old = input.return_values_on_condition_check_failure.as_deref() == Some("ALL_OLD");
-    let asked = write_op(verb, input)?;
+    let request = write_op(verb, input)?;
     let table = target::table(context, name)?;
     let record = &table.table.record;
     let schema = record.schema();
-    check_against(record, &schema, &asked)?;
-    check_request_size(&asked)?;
-    let key = schema.key_of(asked.key());
+    check_against(record, &schema, &request)?;
+    check_request_size(&request)?;
+    let key = schema.key_of(request.key());
     let to = target::of_key(name, &schema, &key)?;
-    let admitted = admission::write(context, &table, &asked).await?;
+    let admitted = admission::write(context, &table, &request).await?;
     let wants_images = returned != Returned::None;
     let op = Op::Write {
-        write: Box::new(asked),
+        write: Box::new(request),
         images: wants_images,
     };
     let answer = context.region.calls.write(&to.into(), op).await?;

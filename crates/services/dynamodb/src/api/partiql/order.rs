@@ -131,18 +131,18 @@ mod tests {
         let names = (["pk".to_owned()], ["sk".to_owned()]);
         let mut plan = plan_keys(&select.condition, &names.0, &names.1).unwrap();
         let order = arrange(&select, &keys, &mut plan).map_err(|e| e.message)?;
-        let shown = |value: &AttributeValue| match value {
+        let describe = |value: &AttributeValue| match value {
             AttributeValue::N(number) => number.to_string(),
             other => panic!("{other:?}"),
         };
         Ok(match plan {
             KeyPlan::Items { keys, .. } => keys
                 .iter()
-                .map(|key| format!("{}/{}", shown(&key["pk"]), shown(&key["sk"])))
+                .map(|key| format!("{}/{}", describe(&key["pk"]), describe(&key["sk"])))
                 .collect(),
             KeyPlan::Partitions { queries, .. } => queries
                 .iter()
-                .map(|query| format!("{} {}", shown(&query.hash[0].1), order.forward))
+                .map(|query| format!("{} {}", describe(&query.hash[0].1), order.forward))
                 .collect(),
             KeyPlan::Scan => Vec::new(),
         })

@@ -191,7 +191,7 @@ async fn write_all(
     let admitted = admit(context, &planned).await?;
     let executed = execute(context, &planned, token)
         .await
-        .map_err(|e| told_of_duplicates(e, &inserts))?;
+        .map_err(|e| with_duplicate_errors(e, &inserts))?;
     let mut by_table: BTreeMap<String, Consumed> = BTreeMap::new();
     for ((one, answer), admitted) in planned.iter().zip(&executed.answers).zip(admitted) {
         let record = &one.table.table.record;
@@ -206,7 +206,7 @@ async fn write_all(
 }
 
 /// Rewrites the cancellation reason of each INSERT whose item exists as a duplicate key error.
-fn told_of_duplicates(mut e: ApiError, inserts: &[bool]) -> ApiError {
+fn with_duplicate_errors(mut e: ApiError, inserts: &[bool]) -> ApiError {
     let Some(Value::Array(reasons)) = e.members.get_mut("CancellationReasons") else {
         return e;
     };
@@ -258,14 +258,14 @@ mod tests {
             ("ConditionalCheckFailed", member)
         };
         let e = cancelled_because([failed(), failed(), ("None", Map::new())]);
-        let e = told_of_duplicates(e, &[true, false, true]);
+        let e = with_duplicate_errors(e, &[true, false, true]);
         assert!(
             e.message
                 .ends_with("[DuplicateItem, ConditionalCheckFailed, None]")
         );
         assert_eq!(e.members["CancellationReasons"][0]["Message"], DUPLICATE);
         let other = ApiError::validation("x");
-        assert_eq!(told_of_duplicates(other.clone(), &[true]), other);
+        assert_eq!(with_duplicate_errors(other.clone(), &[true]), other);
     }
 
     #[test]

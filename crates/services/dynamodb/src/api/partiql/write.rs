@@ -259,13 +259,13 @@ mod tests {
     fn a_key_has_the_types_of_the_schema() {
         use quorate_dynamo_lang::ScalarType;
         let schema = KeySchema::of(("pk", ScalarType::N), Some(("sk", ScalarType::S)));
-        let told = |text: &str| {
+        let reported = |text: &str| {
             let op = write_op(Statement::parse(text, &[]).unwrap(), &["pk", "sk"], "").unwrap();
             check_key_types(&schema, op.key()).map_err(|e| e.message)
         };
-        assert_eq!(told("DELETE FROM t WHERE pk = 1 AND sk = 'a'"), Ok(()));
+        assert_eq!(reported("DELETE FROM t WHERE pk = 1 AND sk = 'a'"), Ok(()));
         assert_eq!(
-            told("DELETE FROM t WHERE pk = 1 AND sk = 2").unwrap_err(),
+            reported("DELETE FROM t WHERE pk = 1 AND sk = 2").unwrap_err(),
             "Key attribute's data type should match its data type in table's schema: Key sk"
         );
     }

@@ -83,10 +83,10 @@ pub(crate) fn needs(
         )));
     }
     for need in needs.iter_mut().filter(|need| !need.keys.is_empty()) {
-        let asked = head.return_consumed_capacity.as_deref().unwrap_or("NONE");
+        let requested = head.return_consumed_capacity.as_deref().unwrap_or("NONE");
         *need = std::mem::take(need).key(
             keys::dynamodb::ReturnConsumedCapacity,
-            [format!("{asked:.16}")],
+            [format!("{requested:.16}")],
         );
     }
     super::kms::with_item_needs(context, needs)

@@ -233,7 +233,7 @@ fn replicas(context: &Context<'_>, own: &Need, body: &Value) -> Result<Vec<Need>
             format!("{:.512}", own.resource).replacen(context.region.name.as_str(), region, 1);
         Need::new(format!("dynamodb:{action}"), arn).in_resource_region()
     };
-    let asked = |member: &str, verb: &str| {
+    let requested = |member: &str, verb: &str| {
         let actions = list(&body[member]).filter_map(|update| {
             Some((
                 update[verb]["RegionName"].as_str()?,
@@ -245,8 +245,8 @@ fn replicas(context: &Context<'_>, own: &Need, body: &Value) -> Result<Vec<Need>
             .ok_or_else(ApiError::too_large)
     };
     let mut needs = Vec::new();
-    let created = asked(m::ReplicaUpdates, "Create")?;
-    let updated = asked(m::ReplicaUpdates, "Update")?;
+    let created = requested(m::ReplicaUpdates, "Create")?;
+    let updated = requested(m::ReplicaUpdates, "Update")?;
     for (region, _) in &created {
         let replica = there("CreateTableReplica", region);
         needs.extend([
@@ -278,7 +278,7 @@ fn replicas(context: &Context<'_>, own: &Need, body: &Value) -> Result<Vec<Need>
                 .map(|operation| encrypted(context, own).via().foreign_need(&arn, operation)),
         );
     }
-    for (region, _) in asked(m::ReplicaUpdates, "Delete")? {
+    for (region, _) in requested(m::ReplicaUpdates, "Delete")? {
         let replica = there("DeleteTableReplica", region);
         needs.extend(
             [replica.clone(), step(&replica, Op::DeleteTable)]
@@ -286,7 +286,7 @@ fn replicas(context: &Context<'_>, own: &Need, body: &Value) -> Result<Vec<Need>
         );
     }
     for verb in ["Create", "Delete"] {
-        for (region, _) in asked(m::GlobalTableWitnessUpdates, verb)? {
+        for (region, _) in requested(m::GlobalTableWitnessUpdates, verb)? {
             needs.push(
                 there(&format!("{verb}GlobalTableWitness"), region)
                     .demanding(Demand::AllowIfStrict),

@@ -74,9 +74,8 @@ pub(super) async fn list(context: &Context<'_>, fields: &Fields<'_>) -> Result<V
         table.record.taps.streams().iter().map(|stream| {
             let name = name_of(&table.id);
             let arn = stream_arn(context, name, stream);
-            let shown =
-                json!({ "StreamArn": arn, "StreamLabel": label(stream), "TableName": name });
-            (arn, shown)
+            let view = json!({ "StreamArn": arn, "StreamLabel": label(stream), "TableName": name });
+            (arn, view)
         })
     });
     let (streams, last) = page(streams, after, limit);
@@ -112,7 +111,7 @@ pub(super) async fn describe(
     let shards = shards
         .filter(|shard| parent.is_none() || shard.parent.map(shard_name).as_deref() == parent);
     let (shards, last) = page(
-        shards.map(|shard| (shard_name(shard.id), shown(shard))),
+        shards.map(|shard| (shard_name(shard.id), shard_view(shard))),
         after,
         limit,
     );
@@ -155,7 +154,7 @@ async fn with_extents(
     }
 }
 
-fn shown(shard: &Shard) -> Value {
+fn shard_view(shard: &Shard) -> Value {
     json!({
         "ShardId": shard_name(shard.id),
         "ParentShardId": shard.parent.map(shard_name),

@@ -14,7 +14,7 @@ use crate::model::{Stream, StreamView, name_of};
 /// The stream view types, in the order of AWS's model. In the array index, bit 0 means new images, and bit 1 old images.
 pub(crate) const VIEW_TYPES: [&str; 4] =
     ["KEYS_ONLY", "NEW_IMAGE", "OLD_IMAGE", "NEW_AND_OLD_IMAGES"];
-const ITERATOR_LIFE_MS: u64 = 15 * 60 * 1_000;
+const ITERATOR_TTL_MS: u64 = 15 * 60 * 1_000;
 
 pub(crate) fn view_name(view: StreamView) -> &'static str {
     VIEW_TYPES[usize::from(view.old) * 2 + usize::from(view.new)]
@@ -106,10 +106,10 @@ impl ShardIterator {
         };
         let (iterator, made) =
             parse().ok_or_else(|| ApiError::validation("Invalid ShardIterator"))?;
-        if now.millis_since(made) > ITERATOR_LIFE_MS {
+        if now.millis_since(made) > ITERATOR_TTL_MS {
             let why = format!(
                 "Iterator expired. The iterator was created at time {made} while right now it is {now} which is further in \
-                 the future than the tolerated delay of {ITERATOR_LIFE_MS} milliseconds."
+                 the future than the tolerated delay of {ITERATOR_TTL_MS} milliseconds."
             );
             return Err(ApiError::dynamodb("ExpiredIteratorException", why));
         }

@@ -145,10 +145,10 @@ pub(super) async fn records(context: &Context<'_>, fields: &Fields<'_>) -> Resul
 async fn read(
     context: &Context<'_>,
     table: &TableRecord,
-    asked: ShardRead,
+    request: ShardRead,
 ) -> Result<(ChangePage, bool), ApiError> {
     context.require_key(table)?;
-    let number = PartitionNumber(asked.shard.partition.0);
+    let number = PartitionNumber(request.shard.partition.0);
     let partition = context
         .catalog()
         .view()
@@ -161,7 +161,7 @@ async fn read(
         .calls
         .repeat(
             &Destination::Partition(number),
-            Op::Changes(ChangeOp::Shard(asked)),
+            Op::Changes(ChangeOp::Shard(request)),
         )
         .await?
     {

@@ -203,14 +203,14 @@ impl<'j> Request<'j> {
 
 /// `CreateTable`.
 pub(super) async fn create(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
-    let (name, record) = asked_table(context, &body.fields())?;
+    let (name, record) = requested_table(context, &body.fields())?;
     let record = retry(|| insert(context, name, record.clone(), |_| Txn::new())).await?;
     let table = table_description(context, name, &settled(context, name, record).await?);
     Ok(json!({ "TableDescription": table }))
 }
 
 /// The name and the record of the table that these request parameters ask for.
-pub(super) fn asked_table<'j>(
+pub(super) fn requested_table<'j>(
     context: &Context<'_>,
     fields: &Fields<'j>,
 ) -> Result<(&'j str, TableRecord), ApiError> {

@@ -18,9 +18,9 @@ use crate::model::{
 pub(super) fn table_description(context: &Context<'_>, name: &str, table: &TableRecord) -> Value {
     let (items, bytes) = figures(context, table, IndexNumber::TABLE);
     let arn = context.table_arn(name);
-    let mut shown = Map::new();
+    let mut view = Map::new();
     let mut put = |member: &str, value: Value| {
-        shown.insert(member.to_owned(), value);
+        view.insert(member.to_owned(), value);
     };
     put("TableName", json!(name));
     put("TableArn", json!(arn));
@@ -69,12 +69,12 @@ pub(super) fn table_description(context: &Context<'_>, name: &str, table: &Table
         });
         put("RestoreSummary", present(summary));
     }
-    optional(table, &mut shown);
-    replicas::describe(context, name, table, &mut shown);
+    optional(table, &mut view);
+    replicas::describe(context, name, table, &mut view);
     if table.status != TableStatus::Deleting {
-        indexes(context, &arn, table, &mut shown);
+        indexes(context, &arn, table, &mut view);
     }
-    Value::Object(shown)
+    Value::Object(view)
 }
 
 /// The effective warm throughput: the requested value, but at least what the billing mode provides.
@@ -124,9 +124,9 @@ pub(super) fn decreases_today(throughput: &Throughput, now: UnixMillis) -> u32 {
 }
 
 /// Adds the optional fields that have a value.
-fn optional(table: &TableRecord, shown: &mut Map<String, Value>) {
+fn optional(table: &TableRecord, view: &mut Map<String, Value>) {
     let mut put = |member: &str, value: Value| {
-        shown.insert(member.to_owned(), value);
+        view.insert(member.to_owned(), value);
     };
     if let Some(since) = table.on_demand_since {
         let mode = billing_mode(table.billing);
@@ -153,16 +153,16 @@ fn optional(table: &TableRecord, shown: &mut Map<String, Value>) {
     }
 }
 
-fn indexes(context: &Context<'_>, arn: &str, table: &TableRecord, shown: &mut Map<String, Value>) {
+fn indexes(context: &Context<'_>, arn: &str, table: &TableRecord, view: &mut Map<String, Value>) {
     if !table.local_indexes.is_empty() {
         let one = |index| local(context, arn, table, index);
         let list: Vec<Value> = table.local_indexes.iter().map(one).collect();
-        shown.insert(String::from("LocalSecondaryIndexes"), list.into());
+        view.insert(String::from("LocalSecondaryIndexes"), list.into());
     }
     if !table.global_indexes.is_empty() {
         let one = |index| global(context, arn, table, index);
         let list: Vec<Value> = table.global_indexes.iter().map(one).collect();
-        shown.insert(String::from("GlobalSecondaryIndexes"), list.into());
+        view.insert(String::from("GlobalSecondaryIndexes"), list.into());
     }
 }
 
@@ -186,7 +186,7 @@ fn global(context: &Context<'_>, arn: &str, table: &TableRecord, index: &GlobalI
         IndexStatus::Deleting => "DELETING",
         IndexStatus::Active => "ACTIVE",
     };
-    let mut shown = json!({
+    let mut view = json!({
         "IndexName": index.name,
         "IndexArn": format!("{arn}/index/{}", index.name),
         "IndexStatus": status,
@@ -199,12 +199,12 @@ fn global(context: &Context<'_>, arn: &str, table: &TableRecord, index: &GlobalI
     });
     // Only an index that was added to a table reports whether it is backfilling.
     if index.status == IndexStatus::Creating && table.status != TableStatus::Creating {
-        shown["Backfilling"] = json!(index.backfilling);
+        view["Backfilling"] = json!(index.backfilling);
     }
     if let Some(on_demand) = on_demand(&index.throughput) {
-        shown["OnDemandThroughput"] = on_demand;
+        view["OnDemandThroughput"] = on_demand;
     }
-    shown
+    view
 }
 
 fn figures(context: &Context<'_>, table: &TableRecord, index: IndexNumber) -> (u64, u64) {
@@ -245,7 +245,7 @@ fn projection(projection: &Projection) -> Value {
 }
 
 fn provisioned(throughput: &Throughput) -> Value {
-    let mut shown = json!({
+    let mut view = json!({
         "ReadCapacityUnits": throughput.read,
         "WriteCapacityUnits": throughput.write,
         "NumberOfDecreasesToday": decreases_today(throughput, UnixMillis::now()),
@@ -255,10 +255,10 @@ fn provisioned(throughput: &Throughput) -> Value {
         ("LastDecreaseDateTime", throughput.decreased_at),
     ] {
         if let Some(at) = at {
-            shown[member] = seconds(at);
+            view[member] = seconds(at);
         }
     }
-    shown
+    view
 }
 
 fn warm(billing: Billing, throughput: &Throughput) -> Value {
@@ -273,6 +273,6 @@ fn on_demand(throughput: &Throughput) -> Option<Value> {
     if read.is_none() && write.is_none() {
         return None;
     }
-    let shown = |max: Option<u64>| max.map_or(json!(-1), |max| json!(max));
-    Some(json!({ "MaxReadRequestUnits": shown(read), "MaxWriteRequestUnits": shown(write) }))
+    let describe = |max: Option<u64>| max.map_or(json!(-1), |max| json!(max));
+    Some(json!({ "MaxReadRequestUnits": describe(read), "MaxWriteRequestUnits": describe(write) }))
 }

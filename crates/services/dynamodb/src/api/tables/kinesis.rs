@@ -158,7 +158,7 @@ pub(super) async fn describe(context: &Context<'_>, body: &Body<'_>) -> Result<V
         .taps
         .kinesis
         .map(|kinesis| {
-            let mut shown = json!({
+            let mut view = json!({
                 "StreamArn": kinesis.arn,
                 "DestinationStatus": kinesis.stream.ended_at.map_or("ACTIVE", |_| "DISABLED"),
                 PRECISION: PRECISIONS[usize::from(kinesis.has_microseconds)],
@@ -168,9 +168,9 @@ pub(super) async fn describe(context: &Context<'_>, body: &Body<'_>) -> Result<V
                 .kinesis_failure
                 .and_then(|of| of(context.catalog().view(), &source(name, &kinesis.stream)))
             {
-                shown["DestinationStatusDescription"] = failure.into();
+                view["DestinationStatusDescription"] = failure.into();
             }
-            shown
+            view
         });
     Ok(json!({ "TableName": name, "KinesisDataStreamDestinations": Vec::from_iter(destination) }))
 }

@@ -21,9 +21,9 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
     const NAME: &str = "TimeToLiveSpecification";
     let fields = body.fields();
     let table = fields.string("TableName")?;
-    let asked = fields.structure(NAME, NAME)?.unwrap_or_default();
-    let enabled = asked.boolean("Enabled")?;
-    let attribute = asked.string("AttributeName")?;
+    let requested = fields.structure(NAME, NAME)?.unwrap_or_default();
+    let enabled = requested.boolean("Enabled")?;
+    let attribute = requested.string("AttributeName")?;
     fields.all_known()?;
     required_table_name(table)?;
     let mut violations = Violations::new();
@@ -140,7 +140,7 @@ pub(super) async fn describe(context: &Context<'_>, body: &Body<'_>) -> Result<V
             "Cannot describe time to live while table is in {status} state: Current table state is {status}"
         )));
     }
-    let shown = match table.ttl {
+    let view = match table.ttl {
         None => json!({ "TimeToLiveStatus": "DISABLED" }),
         Some(ttl) => {
             let status = match ttl.status {
@@ -155,5 +155,5 @@ pub(super) async fn describe(context: &Context<'_>, body: &Body<'_>) -> Result<V
             }
         }
     };
-    Ok(json!({ "TimeToLiveDescription": shown }))
+    Ok(json!({ "TimeToLiveDescription": view }))
 }

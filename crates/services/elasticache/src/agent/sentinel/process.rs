@@ -64,11 +64,15 @@ impl SentinelSupervisor {
             Marker::new(0, host.free_port(false)?).write(&root)?;
         }
         let started = started?;
-        self.tell(listen, passwords.client).await?;
+        self.register(listen, passwords.client).await?;
         Ok(started)
     }
 
-    async fn tell(&self, listen: SocketAddr, client_password: String) -> Result<(), CatalogError> {
+    async fn register(
+        &self,
+        listen: SocketAddr,
+        client_password: String,
+    ) -> Result<(), CatalogError> {
         let catalog = &self.host.catalog;
         let id = self.host.config.node.as_str();
         loop {

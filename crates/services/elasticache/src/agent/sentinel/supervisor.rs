@@ -170,9 +170,9 @@ impl SentinelSupervisor {
                 .watching
                 .get(&master.name)
                 .zip(wanted.get(&master.name));
-            both.is_none_or(|(told, wanted)| {
-                told.resource_id != wanted.cache.record.resource_id
-                    || told.is_overtaken(master, wanted)
+            both.is_none_or(|(reported, wanted)| {
+                reported.resource_id != wanted.cache.record.resource_id
+                    || reported.is_overtaken(master, wanted)
                     || is_blind(seen(master), master.address, wanted.primary)
             })
         };
@@ -193,14 +193,15 @@ impl SentinelSupervisor {
         self.others = others;
         for master in &masters {
             if let Some(wanted) = wanted.get(&master.name)
-                && let Some(told) = self.watching.get_mut(&master.name)
+                && let Some(reported) = self.watching.get_mut(&master.name)
             {
                 if master.config_epoch < wanted.elected {
                     // Announce the catalog's newer primary as if another Sentinel had elected it. This Sentinel then switches to
                     // it, and notifies its clients.
-                    let news = WatchedMaster::told(&master.name, wanted.primary, wanted.elected);
+                    let news =
+                        WatchedMaster::at_epoch(&master.name, wanted.primary, wanted.elected);
                     introduce(own, &news, &self.others).await?;
-                    told.elected = wanted.elected;
+                    reported.elected = wanted.elected;
                 }
                 self.host
                     .note_election(&master.name, master.address, seen(master));
@@ -258,7 +259,7 @@ impl SentinelSupervisor {
             };
             sentinel.client().watch(&watching).await?;
             // Give the Sentinel the configuration epoch, or it would believe any other Sentinel, even about a replaced primary.
-            let known = WatchedMaster::told(name, wanted.primary, elected);
+            let known = WatchedMaster::at_epoch(name, wanted.primary, elected);
             introduce(sentinel.client(), &known, &self.others).await?;
             let resource_id = wanted.cache.record.resource_id.clone();
             self.watching.insert(

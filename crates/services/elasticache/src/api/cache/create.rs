@@ -95,7 +95,7 @@ impl Plan {
                     _ if self.settings.is_serverless() => endpoint,
                     _ => reserve(context, wanted)?,
                 };
-                let member = Member::asked(at, zone, now);
+                let member = Member::requested(at, zone, now);
                 shard.members.insert(MemberNumber(number), member);
                 shard.last_member = number;
             }
@@ -169,7 +169,7 @@ pub(crate) async fn write_new_telling(
         require_free(context, id, kind).await?;
         let mut txn = hold_references(context, &cache).await?.insert(id, &cache);
         for notice in substitution_notice(&cache.settings).iter().chain(notices) {
-            txn = crate::events::tell(txn, UnixMillis::now(), id, &cache, notice);
+            txn = crate::events::add_event(txn, UnixMillis::now(), id, &cache, notice);
         }
         let ports = PortTable::read(context.catalog()).await?;
         for (endpoint_id, endpoint) in &endpoints {
@@ -193,9 +193,9 @@ pub(crate) async fn write_new_telling(
 fn substitution_notice(settings: &Settings) -> Option<String> {
     let engine = settings.engine;
     let runs = &settings.engine_version;
-    let told = settings.version_asked.as_ref()?;
-    (!crate::offerings::stands_for(engine, runs, told))
-        .then(|| format!("{engine} {runs} runs in place of {told}, which no host has. `quorate engine add` installs other versions."))
+    let reported = settings.version_asked.as_ref()?;
+    (!crate::offerings::stands_for(engine, runs, reported))
+        .then(|| format!("{engine} {runs} runs in place of {reported}, which no host has. `quorate engine add` installs other versions."))
 }
 
 async fn require_free(context: &Context<'_>, id: &str, kind: Kind) -> Result<()> {

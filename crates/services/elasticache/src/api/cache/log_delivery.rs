@@ -16,14 +16,14 @@ pub(super) fn change(params: &Params<'_>, settings: &mut Settings) -> Result<boo
     if !given.is_empty() && settings.engine == Engine::Memcached {
         return refused("Log delivery is only supported for redis and valkey.");
     }
-    for asked in &given {
-        let log_type = one_of(asked, "LogType", &LOG_TYPES)?;
+    for requested in &given {
+        let log_type = one_of(requested, "LogType", &LOG_TYPES)?;
         settings.log_delivery.retain(|log| log.log_type != log_type);
-        if asked.boolean("Enabled")? != Some(false) {
-            let destination = destination(asked)?;
+        if requested.boolean("Enabled")? != Some(false) {
+            let destination = destination(requested)?;
             settings.log_delivery.push(LogDelivery {
                 destination,
-                format: one_of(asked, "LogFormat", &FORMATS)?,
+                format: one_of(requested, "LogFormat", &FORMATS)?,
                 log_type,
             });
         }
@@ -31,11 +31,11 @@ pub(super) fn change(params: &Params<'_>, settings: &mut Settings) -> Result<boo
     Ok(!given.is_empty())
 }
 
-fn destination(asked: &Params<'_>) -> Result<LogDestination> {
+fn destination(requested: &Params<'_>) -> Result<LogDestination> {
     let kinds = ["cloudwatch-logs", "kinesis-firehose"];
-    let name = |name: &str| asked.required(name).map(str::to_owned);
+    let name = |name: &str| requested.required(name).map(str::to_owned);
     Ok(
-        if one_of(asked, "DestinationType", &kinds)? == "cloudwatch-logs" {
+        if one_of(requested, "DestinationType", &kinds)? == "cloudwatch-logs" {
             LogDestination::CloudWatchLogs(name(
                 "DestinationDetails.CloudWatchLogsDetails.LogGroup",
             )?)
@@ -47,9 +47,9 @@ fn destination(asked: &Params<'_>) -> Result<LogDestination> {
     )
 }
 
-fn one_of(asked: &Params<'_>, name: &str, known: &[&str]) -> Result<String> {
-    check::word(asked, name, known)?;
-    Ok(asked.required(name)?.to_owned())
+fn one_of(requested: &Params<'_>, name: &str, known: &[&str]) -> Result<String> {
+    check::word(requested, name, known)?;
+    Ok(requested.required(name)?.to_owned())
 }
 
 /// A cache's `LogDeliveryConfigurations` XML element.

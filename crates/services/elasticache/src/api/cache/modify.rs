@@ -11,7 +11,7 @@ use crate::api::engines::{self, Engines};
 use crate::api::members::table_of;
 use crate::api::{Context, ElastiCacheError, Result, check, invalid, parameter_group, refused};
 use crate::model::{Cache, Engine, ParameterGroup, Status};
-use crate::offerings::{default_group, family_told, version_key};
+use crate::offerings::{default_group, family_of_any_version, version_key};
 
 /// Applies the settings that take effect immediately, without an engine restart.
 pub(crate) fn change_settings(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
@@ -43,7 +43,7 @@ pub(crate) async fn change_waiting(
     context: &Context<'_>,
     cache: &mut Cache,
 ) -> Result<Option<Stored<ParameterGroup>>> {
-    let engine = engine_asked(context, cache)?;
+    let engine = requested_engine(context, cache)?;
     let becomes = Some(engine).filter(|engine| *engine != cache.settings.engine);
     change_version(
         context,
@@ -71,14 +71,14 @@ pub(crate) async fn change_version(
     cache: &mut Cache,
     engine: Engine,
     becomes: Option<Engine>,
-    asked: Option<&str>,
+    requested: Option<&str>,
 ) -> Result<()> {
     let settings = &mut cache.settings;
     let pending = &mut cache.pending;
-    if asked.is_none() && pending.engine == becomes {
+    if requested.is_none() && pending.engine == becomes {
         return Ok(());
     }
-    if asked.is_none() && becomes.is_none() {
+    if requested.is_none() && becomes.is_none() {
         // The request keeps the current engine and version, which cancels a pending change of them.
         pending.engine = None;
         pending.engine_version = None;
@@ -86,14 +86,14 @@ pub(crate) async fn change_version(
         return Ok(());
     }
     let present = Engines::read(context).await?;
-    let wanted = present.resolve(context, engine, asked)?;
+    let wanted = present.resolve(context, engine, requested)?;
     engines::check_reads(engine, &wanted, settings)?;
-    let stands_for = present.told(engine, &wanted, asked);
-    let told = settings.reported_version();
+    let stands_for = present.reported_version(engine, &wanted, requested);
+    let reported = settings.reported_version();
     let next = stands_for.as_ref().unwrap_or(&wanted);
-    if becomes.is_none() && version_key(next) < version_key(told) {
+    if becomes.is_none() && version_key(next) < version_key(reported) {
         return refused(format!(
-            "Cannot downgrade {engine} from version {told} to {next}."
+            "Cannot downgrade {engine} from version {reported} to {next}."
         ));
     }
     if becomes.is_some() || wanted != settings.engine_version {
@@ -110,17 +110,17 @@ pub(crate) async fn change_version(
 
 /// The cache's requested engine. Redis may become Valkey, which is compatible with its data and clients. If the request names
 /// none, a pending engine change is kept.
-pub(crate) fn engine_asked(context: &Context<'_>, cache: &Cache) -> Result<Engine> {
+pub(crate) fn requested_engine(context: &Context<'_>, cache: &Cache) -> Result<Engine> {
     let current = cache.settings.engine;
-    let Some(asked) = context.params.text("Engine") else {
+    let Some(requested) = context.params.text("Engine") else {
         return Ok(cache.pending.engine.unwrap_or(current));
     };
-    let asked = engines::engine(asked)?;
-    if asked == current || (current, asked) == (Engine::Redis, Engine::Valkey) {
-        return Ok(asked);
+    let requested = engines::engine(requested)?;
+    if requested == current || (current, requested) == (Engine::Redis, Engine::Valkey) {
+        return Ok(requested);
     }
     refused(format!(
-        "A cache cannot change from engine {current} to engine {asked}: only redis can become valkey."
+        "A cache cannot change from engine {current} to engine {requested}: only redis can become valkey."
     ))
 }
 
@@ -130,10 +130,10 @@ async fn change_parameter_group(
     engine: Engine,
     version: &str,
 ) -> Result<Option<Stored<ParameterGroup>>> {
-    let family = family_told(engine, version).unwrap_or_default();
-    let asked = context.params.text("CacheParameterGroupName");
+    let family = family_of_any_version(engine, version).unwrap_or_default();
+    let requested = context.params.text("CacheParameterGroupName");
     let current = &cache.settings.parameter_group;
-    let wanted = match asked {
+    let wanted = match requested {
         Some(name) => name.to_owned(),
         None if current.starts_with("default.") => {
             default_group(&family, cache.settings.cluster_mode)

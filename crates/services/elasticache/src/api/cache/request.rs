@@ -9,7 +9,7 @@ use crate::api::members::table_of;
 use crate::api::parameter_group::{self, FoundGroup};
 use crate::api::{Context, ElastiCacheError, Kind, Result, check, refused, snapshot, subnet_group};
 use crate::model::{CacheKind, Engine, Settings, Snapshot};
-use crate::offerings::{default_group, family_told, has_data_tiering};
+use crate::offerings::{default_group, family_of_any_version, has_data_tiering};
 
 /// AWS's default ports.
 const REDIS_PORT: u16 = 6379;
@@ -58,20 +58,20 @@ pub(crate) async fn new_settings(
             ))
         })?;
     let engines = Engines::read(context).await?;
-    let asked = match (
+    let requested = match (
         params.text("EngineVersion"),
         params.text("CacheParameterGroupName"),
     ) {
         (None, Some(group)) => {
             engines.of_family(engine, &parameter_group::find(context, group).await?.family)
         }
-        (asked, _) => asked,
+        (requested, _) => requested,
     };
-    let engine_version = engines.resolve(context, engine, asked)?;
+    let engine_version = engines.resolve(context, engine, requested)?;
     base.map_or(Ok(()), |base| check_reads(engine, &engine_version, base))?;
-    let version_asked = engines.told(engine, &engine_version, asked);
-    let told = version_asked.as_ref().unwrap_or(&engine_version);
-    let parameter_group = group_for(context, engine, told, cluster_mode).await?;
+    let version_asked = engines.reported_version(engine, &engine_version, requested);
+    let reported = version_asked.as_ref().unwrap_or(&engine_version);
+    let parameter_group = group_for(context, engine, reported, cluster_mode).await?;
     let subnets = params.text_or("CacheSubnetGroupName", subnet_group::DEFAULT_GROUP);
     let (subnet_group, _) = subnet_group::find(context, subnets).await?;
     let [daily, weekly] =
@@ -108,8 +108,8 @@ fn check_data_tiering(context: &Context<'_>, settings: &Settings) -> Result<()> 
     let has = has_data_tiering(&settings.node_type);
     // A cache that is restored with its snapshot's node type need not request data tiering explicitly.
     let implied = has && context.params.text("CacheNodeType").is_none();
-    let asked = context.params.boolean("DataTieringEnabled")?;
-    if asked.unwrap_or(implied) == has {
+    let requested = context.params.boolean("DataTieringEnabled")?;
+    if requested.unwrap_or(implied) == has {
         return Ok(());
     }
     refused(format!(
@@ -125,7 +125,7 @@ async fn group_for(
     version: &str,
     cluster_mode: bool,
 ) -> Result<FoundGroup> {
-    let family = family_told(engine, version).ok_or_else(|| {
+    let family = family_of_any_version(engine, version).ok_or_else(|| {
         ElastiCacheError::InvalidCombination(format!(
             "{engine} {version} is too old to be offered: no parameter group family is known for it."
         ))

@@ -91,13 +91,13 @@ async fn create_replica(context: &Context<'_>, id: &str, group: &str) -> Reply {
 }
 
 fn nodes(context: &Context<'_>, engine: Engine) -> Result<u16> {
-    let asked = context.params.integer("NumCacheNodes")?.unwrap_or(1);
-    if engine != Engine::Memcached && asked != 1 {
+    let requested = context.params.integer("NumCacheNodes")?.unwrap_or(1);
+    if engine != Engine::Memcached && requested != 1 {
         return invalid(format!(
             "NumCacheNodes should be 1 if engine is {engine}: create a replication group for replicas."
         ));
     }
-    if asked > NODES_MAX {
+    if requested > NODES_MAX {
         return Err(ElastiCacheError::NodeQuota(format!(
             "A Memcached cluster has at most {NODES_MAX} nodes."
         )));

@@ -128,7 +128,7 @@ fn coming(
         let number = MemberNumber(shard.last_member);
         let endpoint = Endpoint::without_targets(at, EndpointProtocol::Memcached);
         txn = txn.insert(&member_endpoint_id(&stored.id, SHARD, number), &endpoint);
-        let member = Member::asked(at, zones.get(nth).cloned(), UnixMillis::now());
+        let member = Member::requested(at, zones.get(nth).cloned(), UnixMillis::now());
         add.insert(number, member);
     }
     Ok((add, txn))

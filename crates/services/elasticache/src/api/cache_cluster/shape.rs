@@ -51,7 +51,7 @@ pub(super) fn to_element(
         .with(parameter_group(context, cache, &nodes))
         .field("CacheSubnetGroupName", &settings.subnet_group);
     if with_nodes {
-        let shown = nodes.iter().map(|(shard, number, member)| {
+        let view = nodes.iter().map(|(shard, number, member)| {
             let place = (*shard, *number);
             let endpoint = endpoint_id_of(&cluster.stored.id, cache, place, member);
             node(
@@ -63,7 +63,7 @@ pub(super) fn to_element(
                 made.then_some(&endpoint),
             )
         });
-        element = element.with(Element::new("CacheNodes").with_all(shown));
+        element = element.with(Element::new("CacheNodes").with_all(view));
     }
     let token_changed = match &settings.auth {
         Auth::Token { changed_at, .. } => Some(*changed_at),

@@ -88,13 +88,13 @@ fn check_space(settings: &Settings, snapshot: &Snapshot) -> Result<()> {
 /// Reads and checks automatic failover and Multi-AZ.
 async fn failover(context: &Context<'_>, layout: &Layout, settings: &mut Settings) -> Result<()> {
     let params = &context.params;
-    let asked = params.boolean("AutomaticFailoverEnabled")?;
-    if layout.cluster_mode && asked == Some(false) {
+    let requested = params.boolean("AutomaticFailoverEnabled")?;
+    if layout.cluster_mode && requested == Some(false) {
         return invalid(
             "Redis with cluster mode enabled cannot be created with auto failover turned off.",
         );
     }
-    settings.automatic_failover = asked.unwrap_or(layout.cluster_mode);
+    settings.automatic_failover = requested.unwrap_or(layout.cluster_mode);
     settings.multi_az = context.params.flag("MultiAZEnabled")?;
     let engines = Engines::read(context).await?;
     check_failover(settings)?;

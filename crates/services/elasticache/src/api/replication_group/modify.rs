@@ -43,13 +43,13 @@ fn refuse_fixed(context: &Context<'_>, cache: &Cache) -> Result<()> {
 
 async fn change_failover(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
     let params = &context.params;
-    let asked = params.boolean("AutomaticFailoverEnabled")?;
+    let requested = params.boolean("AutomaticFailoverEnabled")?;
     let multi_az = params.boolean("MultiAZEnabled")?;
-    if asked.is_none() && multi_az.is_none() {
+    if requested.is_none() && multi_az.is_none() {
         return Ok(());
     }
     let mut wanted = cache.settings.clone();
-    wanted.automatic_failover = asked
+    wanted.automatic_failover = requested
         .or(cache.pending.automatic_failover)
         .unwrap_or(wanted.automatic_failover);
     wanted.multi_az = multi_az.unwrap_or(wanted.multi_az);

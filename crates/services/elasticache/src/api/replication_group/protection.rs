@@ -20,8 +20,8 @@ pub(super) async fn change(context: &Context<'_>, cache: &mut Cache) -> Result<(
     let settings = &cache.settings;
     let pending = &mut cache.pending;
     let now = settings.transit();
-    let asked = transit(context, pending.transit.unwrap_or(settings.transit()))?;
-    pending.transit = Some(asked).filter(|asked| *asked != now);
+    let requested = transit(context, pending.transit.unwrap_or(settings.transit()))?;
+    pending.transit = Some(requested).filter(|requested| *requested != now);
     match (now, pending.transit) {
         (Transit::Off, Some(Transit::Required)) => {
             return refused(
@@ -40,8 +40,9 @@ pub(super) async fn change(context: &Context<'_>, cache: &mut Cache) -> Result<(
         }
         _ => {}
     }
-    if let Some(asked) = durability(context)? {
-        pending.durability = Some(asked).filter(|asked| Some(*asked) != settings.durability);
+    if let Some(requested) = durability(context)? {
+        pending.durability =
+            Some(requested).filter(|requested| Some(*requested) != settings.durability);
     }
     if pending.durability.is_some_and(Durability::is_on) {
         check_durable(settings)?;
@@ -63,9 +64,9 @@ pub(super) fn check_durable(settings: &Settings) -> Result<()> {
 /// Checks that durability holds while slots move. Only Valkey 8 and later tell their replicas that a slot is migrating. With
 /// other engines a promoted replica treats already migrated keys as missing, and clients' next writes replace them.
 pub(super) fn check_resharding(settings: &Settings) -> Result<()> {
-    let tells_replicas =
+    let affects_replicas =
         settings.engine == Engine::Valkey && version_key(&settings.engine_version) >= vec![8];
-    if settings.durable().is_none() || tells_replicas {
+    if settings.durable().is_none() || affects_replicas {
         return Ok(());
     }
     refused(
@@ -119,16 +120,16 @@ fn transit(context: &Context<'_>, before: Transit) -> Result<Transit> {
 }
 
 fn durability(context: &Context<'_>) -> Result<Option<Durability>> {
-    let Some(asked) = context.params.text("Durability") else {
+    let Some(requested) = context.params.text("Durability") else {
         return Ok(None);
     };
     match Durability::ALL
         .into_iter()
-        .find(|known| known.as_str() == asked)
+        .find(|known| known.as_str() == requested)
     {
         Some(known) => Ok(Some(known)),
         None => invalid(format!(
-            "Invalid value '{asked}' for Durability. Valid values are: default, async, sync, disabled."
+            "Invalid value '{requested}' for Durability. Valid values are: default, async, sync, disabled."
         )),
     }
 }

@@ -158,7 +158,7 @@ pub(super) fn add_member(
     let shard = cache.topology.shards.entry(shard_number).or_default();
     shard.last_member += 1;
     let number = MemberNumber(shard.last_member);
-    let mut member = Member::asked(at, zone, UnixMillis::now());
+    let mut member = Member::requested(at, zone, UnixMillis::now());
     member.cluster_id = cluster_id;
     shard.members.insert(number, member);
     let endpoint = Endpoint::without_targets(at, EndpointProtocol::Opaque);

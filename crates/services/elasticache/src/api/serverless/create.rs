@@ -9,7 +9,7 @@ use crate::api::{
     Context, Kind, Reply, Result, check, invalid, refused, snapshot, subnet_group, tags,
 };
 use crate::model::{CacheKind, Engine, Serverless, Settings, Snapshot};
-use crate::offerings::{default_group, family_told};
+use crate::offerings::{default_group, family_of_any_version};
 
 /// The replicas of a serverless cache. With the primary, that is one member in each of three zones.
 const REPLICAS: u16 = 2;
@@ -48,8 +48,8 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
 /// The settings that follow from the engine alone.
 fn defaults(context: &Context<'_>, engines: &Engines) -> Result<Settings> {
     let engine = engines::engine(context.params.required("Engine")?)?;
-    let asked = request::version_asked(&context.params, engine);
-    let engine_version = engines.resolve(context, engine, asked)?;
+    let requested = request::version_asked(&context.params, engine);
+    let engine_version = engines.resolve(context, engine, requested)?;
     let replicates = engine != Engine::Memcached;
     if replicates {
         engines.check_sentinels(context)?;
@@ -62,9 +62,9 @@ fn defaults(context: &Context<'_>, engines: &Engines) -> Result<Settings> {
             .windows(None, None, check::WINDOW_MINUTES_MIN);
     let settings = Settings {
         engine,
-        version_asked: engines.told(engine, &engine_version, asked),
+        version_asked: engines.reported_version(engine, &engine_version, requested),
         parameter_group: default_group(
-            &family_told(engine, &engine_version).unwrap_or_default(),
+            &family_of_any_version(engine, &engine_version).unwrap_or_default(),
             false,
         ),
         engine_version,

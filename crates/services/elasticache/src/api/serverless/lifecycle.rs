@@ -4,12 +4,12 @@ use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn, retry};
 use quorate_wire::page::PageRequest;
 
-use crate::api::cache::{Caches, change_version, engine_asked};
+use crate::api::cache::{Caches, change_version, requested_engine};
 use crate::api::engines::Engines;
 use crate::api::replication_group::commit;
 use crate::api::serverless::{request, shape};
 use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, snapshot, user};
-use crate::events::tell;
+use crate::events::add_event;
 use crate::model::{Cache, Desired, Order, Snapshot, SnapshotSource, Status};
 
 /// `DescribeServerlessCaches`.
@@ -39,7 +39,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         cache.status = Status::Modifying;
         let mut txn = user::hold_groups(context, Txn::new(), &cache.settings.auth).await?;
         for notice in notices {
-            txn = tell(txn, UnixMillis::now(), &stored.id, &cache, &notice);
+            txn = add_event(txn, UnixMillis::now(), &stored.id, &cache, &notice);
         }
         let stored = commit(context, txn, &stored, cache).await?;
         Ok(vec![shape::cache("ServerlessCache", context, &stored)])
@@ -49,7 +49,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 
 /// Has the controller change the engine or its major version at once.
 async fn change_engine(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
-    let engine = engine_asked(context, cache)?;
+    let engine = requested_engine(context, cache)?;
     let becomes = Some(engine).filter(|engine| *engine != cache.settings.engine);
     let major = shape::major_version(&cache.settings);
     if context.params.text_or("MajorEngineVersion", &major) == major && becomes.is_none() {

@@ -137,7 +137,7 @@ pub(super) fn version_asked<'a>(params: &Params<'a>, engine: Engine) -> Option<&
     match (engine, params.text("MajorEngineVersion")) {
         // Few Linux distributions package Valkey 7. Request 7.2, for which any later installed version can substitute.
         (Engine::Valkey, Some("7")) => Some("7.2"),
-        (_, asked) => asked,
+        (_, requested) => requested,
     }
 }
 

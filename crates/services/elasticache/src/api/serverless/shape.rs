@@ -59,14 +59,14 @@ pub(super) fn cache(name: &'static str, context: &Context<'_>, stored: &Stored<C
 
 /// The `CacheUsageLimits` element. Limits that nobody asked for are left out: Terraform would take them for a change.
 fn usage_limits(settings: &Serverless) -> Option<Element> {
-    let shown = |name, limit: UsageLimit| {
+    let describe = |name, limit: UsageLimit| {
         let element = Element::new(name)
             .field_if("Minimum", limit.minimum)
             .field_if("Maximum", limit.maximum);
         (limit != UsageLimit::default()).then_some(element)
     };
-    let storage = shown("DataStorage", settings.storage_gb).map(|it| it.field("Unit", "GB"));
-    let ecpus = shown("ECPUPerSecond", settings.ecpus_per_second);
+    let storage = describe("DataStorage", settings.storage_gb).map(|it| it.field("Unit", "GB"));
+    let ecpus = describe("ECPUPerSecond", settings.ecpus_per_second);
     (storage.is_some() || ecpus.is_some()).then(|| {
         Element::new("CacheUsageLimits")
             .with_all(storage)

@@ -11,11 +11,11 @@ const SLOW: &str = "&LogDeliveryConfigurations.LogDeliveryConfigurationRequest.1
 async fn log_delivery_is_shown_by_type_until_it_is_switched_off() {
     let world = World::new().await;
     let made = world.ok(&format!("{GROUP}shop{SLOW}")).await;
-    let shown = "LogDeliveryConfigurations/LogDeliveryConfiguration";
-    assert_eq!(made.text(&format!("{shown}/LogType")), Some("slow-log"));
-    let group = format!("{shown}/DestinationDetails/CloudWatchLogsDetails/LogGroup");
+    let view = "LogDeliveryConfigurations/LogDeliveryConfiguration";
+    assert_eq!(made.text(&format!("{view}/LogType")), Some("slow-log"));
+    let group = format!("{view}/DestinationDetails/CloudWatchLogsDetails/LogGroup");
     assert_eq!(made.text(&group), Some("slow"));
-    assert_eq!(made.text(&format!("{shown}/Status")), Some("active"));
+    assert_eq!(made.text(&format!("{view}/Status")), Some("active"));
     world.settle("shop").await;
     let members = world.ok("Action=DescribeCacheClusters").await;
     let enabled = "CacheCluster/ReplicationGroupLogDeliveryEnabled";
@@ -35,7 +35,7 @@ async fn log_delivery_is_shown_by_type_until_it_is_switched_off() {
         .await;
     let at_once = "&ApplyImmediately=true";
     let both = world.ok(&format!("{later}{at_once}")).await;
-    let types = format!("{shown}/LogType");
+    let types = format!("{view}/LogType");
     assert_eq!(both.texts(&types), ["slow-log", "engine-log"]);
     let off = "&LogDeliveryConfigurations.LogDeliveryConfigurationRequest.1.LogType=slow-log\
          &LogDeliveryConfigurations.LogDeliveryConfigurationRequest.1.Enabled=false";
@@ -69,10 +69,10 @@ async fn data_tiering_goes_with_its_node_types() {
     let code = "InvalidParameterCombination";
     let words = "r6gd";
     world.refuses(&format!("{tiered}a"), code, words).await;
-    let asked = "&DataTieringEnabled=true";
+    let query = "&DataTieringEnabled=true";
     world
-        .refuses(&format!("{GROUP}a{asked}"), code, words)
+        .refuses(&format!("{GROUP}a{query}"), code, words)
         .await;
-    let made = world.ok(&format!("{tiered}a{asked}")).await;
+    let made = world.ok(&format!("{tiered}a{query}")).await;
     assert_eq!(made.text("ReplicationGroup/DataTiering"), Some("enabled"));
 }

@@ -233,8 +233,8 @@ async fn redis_becomes_valkey_and_nothing_else_does() {
         let version = Some(version.to_owned());
         (Some(Engine::Valkey), version, group.to_owned())
     };
-    let asked = waiting("&Engine=valkey").await;
-    assert_eq!(asked, valkey("8.0.1", "default.valkey8"));
+    let reply = waiting("&Engine=valkey").await;
+    assert_eq!(reply, valkey("8.0.1", "default.valkey8"));
     // Pending changes survive an unrelated modification.
     let later = waiting("&SnapshotRetentionLimit=1").await;
     assert_eq!(later, valkey("8.0.1", "default.valkey8"));
@@ -374,7 +374,7 @@ async fn the_version_of_aws_is_told_where_another_one_stands_for_it() {
     world
         .ok(&format!("{GROUP}shop&NumCacheClusters=2&EngineVersion=7.0"))
         .await;
-    let told = async || {
+    let reported = async || {
         let answer = world
             .ok("Action=DescribeCacheClusters&CacheClusterId=shop-002")
             .await;
@@ -383,11 +383,11 @@ async fn the_version_of_aws_is_told_where_another_one_stands_for_it() {
             .unwrap()
             .to_owned()
     };
-    assert_eq!(told().await, "7.0.15");
+    assert_eq!(reported().await, "7.0.15");
     world.settle("shop").await;
     let modify = "Action=ModifyReplicationGroup&ReplicationGroupId=shop&EngineVersion=";
     world.ok(&format!("{modify}7.1")).await;
-    assert_eq!(told().await, "7.1.0");
+    assert_eq!(reported().await, "7.1.0");
     let cache = world.cache("shop").await;
     assert_eq!(cache.settings.engine_version, "7.0.15");
     assert!(cache.pending.is_empty());

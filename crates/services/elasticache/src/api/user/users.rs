@@ -60,15 +60,15 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     });
     let mut users: Vec<(String, User)> = users.collect();
     users.push((DEFAULT_USER.to_owned(), default_user()));
-    if let Some(asked) = params.text("UserId") {
-        users.retain(|(id, _)| id.eq_ignore_ascii_case(asked));
+    if let Some(requested) = params.text("UserId") {
+        users.retain(|(id, _)| id.eq_ignore_ascii_case(requested));
         if users.is_empty() {
-            return Err(ElastiCacheError::NotFound(Kind::User, asked.to_owned()));
+            return Err(ElastiCacheError::NotFound(Kind::User, requested.to_owned()));
         }
     }
-    if let Some(asked) = params.text("Engine") {
-        let asked = engines::engine(asked)?;
-        users.retain(|(_, user)| user.engine == asked);
+    if let Some(requested) = params.text("Engine") {
+        let requested = engines::engine(requested)?;
+        users.retain(|(_, user)| user.engine == requested);
     }
     for filter in params.structures("Filters", "member") {
         let name = filter.required("Name")?;

@@ -84,10 +84,10 @@ async fn a_cache_goes_after_its_last_snapshot_and_stays_when_that_fails() {
     assert_eq!(cache.desired, Desired::Running);
     assert_eq!(cache.status, Status::Available);
     let events = region.catalog.view().list::<Event>().unwrap();
-    let told = |e: &Stored<Event>| {
+    let reported = |e: &Stored<Event>| {
         e.record
             .message
             .ends_with("the disk is full. The cache is not deleted")
     };
-    assert!(events.iter().any(told), "{events:?}");
+    assert!(events.iter().any(reported), "{events:?}");
 }

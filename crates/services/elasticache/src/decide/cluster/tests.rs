@@ -267,7 +267,7 @@ fn a_replica_leads_when_it_is_named_and_its_primary_is_lost_or_when_it_is_told_t
     let mut anew = named(true);
     anew.is_whole = false;
     assert_eq!(anew.step(), None, "it may lack something");
-    let told = |linked, promoting| {
+    let reported = |linked, promoting| {
         World::with((1, 2), |w| {
             w.shard(1).coordinated = Some(Coordinated {
                 to: MemberNumber(2),
@@ -278,9 +278,13 @@ fn a_replica_leads_when_it_is_named_and_its_primary_is_lost_or_when_it_is_told_t
             (w.linked, w.promoting) = (linked, promoting);
         })
     };
-    assert_eq!(told(true, false).step(), Some(ClusterStep::FailOver));
-    assert_eq!(told(false, false).step(), None);
-    assert_eq!(told(true, true).step(), None, "it was told a moment ago");
+    assert_eq!(reported(true, false).step(), Some(ClusterStep::FailOver));
+    assert_eq!(reported(false, false).step(), None);
+    assert_eq!(
+        reported(true, true).step(),
+        None,
+        "it was told a moment ago"
+    );
     let test = |own| World::with(own, |w| w.test_failover = true).step();
     assert_eq!(test((1, 2)), Some(ClusterStep::TestFailover));
     assert_eq!(test((1, 1)), None);

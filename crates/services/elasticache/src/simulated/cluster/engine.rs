@@ -82,22 +82,31 @@ impl Servers {
     pub(super) fn gossip(&mut self, reached: [bool; MEMBERS], now: u64) {
         let there =
             |servers: &[Server], member: usize| reached[member] && servers[member].data.runs;
-        for teller in 0..MEMBERS {
+        for timeline_printer in 0..MEMBERS {
             for listener in 0..MEMBERS {
-                let both = there(&self.all, teller) && there(&self.all, listener);
-                if teller != listener && both {
-                    let Server { epoch, owner, .. } = self.all[teller];
-                    let told = Heard {
-                        follows: self.all[teller].data.follows,
+                let both = there(&self.all, timeline_printer) && there(&self.all, listener);
+                if timeline_printer != listener && both {
+                    let Server { epoch, owner, .. } = self.all[timeline_printer];
+                    let reported = Heard {
+                        follows: self.all[timeline_printer].data.follows,
                         epoch,
                         at: now,
                     };
-                    let newer =
-                        self.all[listener].hear(listener, teller, told, owner == Some(teller));
+                    let newer = self.all[listener].hear(
+                        listener,
+                        timeline_printer,
+                        reported,
+                        owner == Some(timeline_printer),
+                    );
                     if let Some((owner, heard)) = newer {
                         // A server that claims slots is corrected if the receiver knows another owner at a newer epoch.
-                        let at = self.all[teller].heard[owner].at;
-                        self.all[teller].hear(teller, owner, Heard { at, ..heard }, true);
+                        let at = self.all[timeline_printer].heard[owner].at;
+                        self.all[timeline_printer].hear(
+                            timeline_printer,
+                            owner,
+                            Heard { at, ..heard },
+                            true,
+                        );
                     }
                 }
             }
@@ -202,11 +211,11 @@ impl Server {
         &mut self,
         own: usize,
         from: usize,
-        told: Heard,
+        reported: Heard,
         has_slots: bool,
     ) -> Option<(usize, Heard)> {
-        self.heard[from] = told;
-        if told.follows.is_some() {
+        self.heard[from] = reported;
+        if reported.follows.is_some() {
             // A replica owns no slots.
             if self.owner == Some(from) {
                 self.owner = None;
@@ -217,7 +226,7 @@ impl Server {
             let own_epoch = Heard {
                 follows: None,
                 epoch: self.epoch,
-                at: told.at,
+                at: reported.at,
             };
             let heard = if owner == own {
                 own_epoch
@@ -229,7 +238,7 @@ impl Server {
         if !has_slots || self.owner == Some(from) {
             return None;
         }
-        if known.is_some_and(|(_, heard)| heard.epoch >= told.epoch) {
+        if known.is_some_and(|(_, heard)| heard.epoch >= reported.epoch) {
             return known;
         }
         let follows = self.data.follows;

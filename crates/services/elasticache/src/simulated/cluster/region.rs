@@ -18,7 +18,7 @@ use crate::model::{
 };
 use crate::simulated::data::{self, Data, MEMBERS, number};
 use crate::simulated::host::{Fault, Host};
-use crate::simulated::world::{LEASE, Ledger, Ran, STEP_MS, World, play};
+use crate::simulated::world::{LEASE, Ledger, RunResult, STEP_MS, World, play};
 
 const SHARD: ShardNumber = ShardNumber(1);
 /// The most simulation steps between two polls of an agent.
@@ -50,7 +50,7 @@ struct Agent {
     /// The agent's last view of the catalog record.
     seen: Topology,
     /// The simulated agent's latest status report, and when the controller last heard from it.
-    told: Option<MemberReport>,
+    last_report: Option<MemberReport>,
     heard: u64,
 }
 
@@ -65,7 +65,7 @@ pub(in crate::simulated) struct Region {
 }
 
 impl Region {
-    pub(in crate::simulated) fn run(seed: u64, broken: Broken) -> Ran {
+    pub(in crate::simulated) fn run(seed: u64, broken: Broken) -> RunResult {
         play(Region::new(seed, broken))
     }
 
@@ -94,7 +94,7 @@ impl Region {
         }
     }
 
-    fn tell(&mut self, what: &str) {
+    fn trace(&mut self, what: &str) {
         let now = self.now * STEP_MS;
         self.ledger
             .story
@@ -109,7 +109,7 @@ impl Region {
         for member in 0..MEMBERS {
             if self.agents[member].host.repair(self.now) {
                 self.agents[member].down_since = self.now;
-                self.tell(&format!("{member} has power"));
+                self.trace(&format!("{member} has power"));
             }
         }
     }
@@ -132,12 +132,12 @@ impl Region {
             return;
         }
         let fault = self.agents[member].host.suffer(self.now, &mut self.rng);
-        self.tell(&format!("{member}: {fault:?}"));
+        self.trace(&format!("{member}: {fault:?}"));
         if fault != Fault::Unplugged {
             self.end(member, fault == Fault::StoppedInOrder);
         }
         if fault.ends_all() {
-            self.agents[member].told = None;
+            self.agents[member].last_report = None;
         }
     }
 
@@ -203,7 +203,7 @@ impl Region {
             agent.has_epoch = if lacks { 0 } else { agent.has_epoch };
             agent.marked_whole = false;
             self.servers.start(own, now);
-            self.tell(&format!("{own} starts, lacks: {lacks}"));
+            self.trace(&format!("{own} starts, lacks: {lacks}"));
             return;
         }
         let is_primary = shard.primary == Some(me);
@@ -228,7 +228,7 @@ impl Region {
             test_failover: false,
         };
         if let Some(step) = decide_cluster(&facts) {
-            self.tell(&format!("{own}: {step:?}"));
+            self.trace(&format!("{own}: {step:?}"));
             self.perform(own, step, has_catalog);
             return;
         }
@@ -268,7 +268,7 @@ impl Region {
         let agent = &mut self.agents[own];
         let lost = agent.lost_since;
         let lost_ms = lost.map(|since| (self.now - since) * STEP_MS);
-        agent.told = Some(MemberReport {
+        agent.last_report = Some(MemberReport {
             has_epoch: agent.has_epoch,
             ..data.report(engine, epoch, agent.is_whole, lost_ms)
         });
@@ -279,11 +279,11 @@ impl Region {
         let agents = self.agents.iter().enumerate();
         let alive = agents.filter(|(_, agent)| self.now - agent.heard <= LEASE);
         let reports = alive.filter_map(|(member, agent)| {
-            Some((MemberNumber(number(member)), agent.told.clone()?))
+            Some((MemberNumber(number(member)), agent.last_report.clone()?))
         });
         let all = ShardReports::from([(SHARD, reports.collect())]);
         if let Some((number, named)) = decide_takeover(&self.topology, &all, false) {
-            self.tell(&format!("takeover: {named:?}"));
+            self.trace(&format!("takeover: {named:?}"));
             let shard = self.topology.shards.get_mut(&number).expect("one shard");
             shard.takeover = named;
         }
@@ -325,7 +325,7 @@ impl World for Region {
         for agent in &mut self.agents {
             agent.host.calm(self.now);
         }
-        self.tell("calm");
+        self.trace("calm");
     }
 
     fn is_settled(&self, primary: usize) -> bool {

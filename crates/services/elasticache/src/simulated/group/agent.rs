@@ -38,7 +38,7 @@ pub(super) struct Agent {
     /// The cache node that this host's Sentinel considers the primary.
     pub(super) elected: Option<usize>,
     /// The simulated agent's latest status report, and when the controller last heard from it.
-    pub(super) told: Option<MemberReport>,
+    pub(super) last_report: Option<MemberReport>,
     pub(super) heard: u64,
 }
 
@@ -62,7 +62,7 @@ impl Agent {
             next_poll: 0,
             seen: seen.clone(),
             elected: Some(0),
-            told: None,
+            last_report: None,
             heard: 0,
         }
     }
@@ -112,7 +112,7 @@ impl Agent {
 
     pub(super) fn report(&mut self, engine: EngineState, epoch: Epoch, data: &Data, now: u64) {
         let lost_ms = self.lost_since.map(|since| (now - since) * STEP_MS);
-        self.told = Some(MemberReport {
+        self.last_report = Some(MemberReport {
             started: self.started,
             has_epoch: self.has_epoch,
             primary_dead: self.primary_dead,

@@ -58,7 +58,7 @@ impl Region {
                     .shard_mut()
                     .follow_election(leader, config_epoch, false);
                 if let Some(old) = old {
-                    self.tell(&format!("{} succeeds {}", leader.0 - 1, old.0 - 1));
+                    self.trace(&format!("{} succeeds {}", leader.0 - 1, old.0 - 1));
                 }
             }
         }
@@ -157,7 +157,7 @@ impl Region {
             return;
         }
         if !matches!(step, MemberStep::Supervise | MemberStep::Wait(_)) {
-            self.tell(&format!("{own}: {step:?}, lacks {lacks}"));
+            self.trace(&format!("{own}: {step:?}, lacks {lacks}"));
         }
         self.perform(own, step, has_catalog);
     }
@@ -244,27 +244,27 @@ impl Region {
         if !all_released {
             if waited_ms > RELEASE_MAX_MS {
                 self.shard_mut().end_coordinated(coordinated.to, false);
-                self.tell("the Sentinels do not let go");
+                self.trace("the Sentinels do not let go");
             }
             return;
         }
         let to = usize::from(coordinated.to.0) - 1;
-        let heir = &self.servers[to];
-        let able = heir.runs && heir.linked && heir.follows == Some(own);
+        let successor = &self.servers[to];
+        let able = successor.runs && successor.linked && successor.follows == Some(own);
         if able {
             self.servers[to].turn(None);
             self.servers[own].turn(Some(to));
         }
         self.shard_mut().end_coordinated(coordinated.to, able);
         self.note_unelected(coordinated.to);
-        self.tell(&format!("{own} hands over to {to}: {able}"));
+        self.trace(&format!("{own} hands over to {to}: {able}"));
     }
 
     pub(super) fn reports(&self) -> Reports {
         let agents = self.agents.iter().enumerate();
         let alive = agents.filter(|(_, agent)| self.now - agent.heard <= LEASE);
         let reports = alive.filter_map(|(member, agent)| {
-            Some((MemberNumber(number(member)), agent.told.clone()?))
+            Some((MemberNumber(number(member)), agent.last_report.clone()?))
         });
         reports.collect()
     }
@@ -285,7 +285,7 @@ impl Region {
         if let Some(new) = new {
             self.shard_mut().succeed(new);
             self.note_unelected(new);
-            self.tell(&format!("{} is named", new.0 - 1));
+            self.trace(&format!("{} is named", new.0 - 1));
         }
         self.replace_lost();
     }
@@ -309,7 +309,7 @@ impl Region {
         member.expect("a member").place_anew(another, clock);
         if self.node(own) != node {
             self.agents[own] = Agent::on_another_host(&self.cache, now);
-            self.tell(&format!("{own} is placed anew"));
+            self.trace(&format!("{own} is placed anew"));
         }
     }
 }

@@ -8,14 +8,14 @@ use quorate_base::UnixMillis;
 use super::agent::Agent;
 use super::duties::said;
 use super::sentinels::{self, Sentinel};
-use crate::decide::endpoints::Sight;
+use crate::decide::endpoints::ObservedState;
 use crate::decide::fixture;
 use crate::decide::status::unsettled;
-use crate::decide::successor::decide_heir;
+use crate::decide::successor::decide_replacement_primary;
 use crate::model::{Cache, EngineState, MemberNumber, MemberState, Shard, ShardNumber};
 use crate::simulated::data::{self, Data, MEMBERS, number};
 use crate::simulated::host::Fault;
-use crate::simulated::world::{LEASE, Ledger, Ran, STEP_MS, World, play};
+use crate::simulated::world::{LEASE, Ledger, RunResult, STEP_MS, World, play};
 
 pub(super) const SHARD: ShardNumber = ShardNumber(1);
 /// The most simulation steps between two polls of an agent.
@@ -47,7 +47,7 @@ pub(in crate::simulated) struct Region {
 }
 
 impl Region {
-    pub(in crate::simulated) fn run(seed: u64, broken: Broken) -> Ran {
+    pub(in crate::simulated) fn run(seed: u64, broken: Broken) -> RunResult {
         play(Region::new(seed, broken))
     }
 
@@ -79,7 +79,7 @@ impl Region {
         shards.get_mut(&SHARD).expect("one shard")
     }
 
-    pub(super) fn tell(&mut self, what: &str) {
+    pub(super) fn trace(&mut self, what: &str) {
         let short = |data: &Data| match data.runs {
             false => String::from("down"),
             true => format!(
@@ -139,7 +139,7 @@ impl Region {
             return;
         }
         let fault = self.agents[member].host.suffer(self.now, &mut self.rng);
-        self.tell(&format!("{member}: {fault:?}"));
+        self.trace(&format!("{member}: {fault:?}"));
         if fault != Fault::Unplugged {
             self.end(member, fault == Fault::StoppedInOrder);
         }
@@ -150,14 +150,14 @@ impl Region {
 
     /// Stops every process on the member's host.
     fn silence(&mut self, member: usize) {
-        self.agents[member].told = None;
+        self.agents[member].last_report = None;
         self.agents[member].elected = None;
         self.sentinels[member].runs = false;
     }
 
     /// Destroys the member's host, with its disk.
     fn lose_host(&mut self, member: usize) {
-        self.tell(&format!("{member}: its host is lost"));
+        self.trace(&format!("{member}: its host is lost"));
         self.end(member, false);
         self.servers[member] = Data::lost();
         self.agents[member].host.lose();
@@ -195,21 +195,21 @@ impl Region {
             let at = MemberNumber(number(member));
             let report = reports.get(&at).filter(|_| is_alive(member));
             let unseen = if is_alive(member) {
-                Sight::Down
+                ObservedState::Down
             } else {
-                Sight::Away
+                ObservedState::Away
             };
-            ((SHARD, at), report.map_or(unseen, Sight::of))
+            ((SHARD, at), report.map_or(unseen, ObservedState::of))
         };
         let sights = (0..MEMBERS).map(sight).collect();
         let all_answer = (0..MEMBERS).all(is_alive);
         if self.shard().coordinated.is_some() || !unsettled(&self.cache, &sights).is_empty() {
             return;
         }
-        let Some(to) = decide_heir(self.shard(), &reports) else {
+        let Some(to) = decide_replacement_primary(self.shard(), &reports) else {
             return;
         };
-        self.tell(&format!("{} is asked to lead", to.0 - 1));
+        self.trace(&format!("{} is asked to lead", to.0 - 1));
         let shard = self.shard_mut();
         if all_answer {
             shard.ask_to_lead(to, true, now);
@@ -269,7 +269,7 @@ impl World for Region {
         for member in (0..MEMBERS).filter(|_| !quiet) {
             if self.agents[member].host.repair(self.now) {
                 self.agents[member].down_since = self.now;
-                self.tell(&format!("{member} has power"));
+                self.trace(&format!("{member} has power"));
             }
         }
         if faulty && !quiet && self.rng.random_ratio(1, 25) {
@@ -279,15 +279,15 @@ impl World for Region {
         let quorum = reached.iter().filter(|reached| **reached).count() * 2 > MEMBERS;
         let copy_steps = self.rng.random_range(1..60);
         data::replicate(&mut self.servers, reached, copy_steps, self.now);
-        let told = sentinels::step(
+        let reported = sentinels::step(
             &mut self.sentinels,
             &mut self.servers,
             reached,
             self.now,
             &mut self.rng,
         );
-        if let Some(told) = told {
-            self.tell(&told);
+        if let Some(reported) = reported {
+            self.trace(&reported);
         }
         self.write();
         for (member, is_reached) in reached.into_iter().enumerate() {
@@ -321,7 +321,7 @@ impl World for Region {
         for agent in &mut self.agents {
             agent.host.calm(self.now);
         }
-        self.tell("calm");
+        self.trace("calm");
     }
 
     fn is_settled(&self, primary: usize) -> bool {

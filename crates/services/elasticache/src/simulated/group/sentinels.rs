@@ -27,7 +27,7 @@ struct Known {
     /// When the server last answered this Sentinel.
     heard: u64,
     /// When the server last reported its replication state.
-    told: u64,
+    reported_at: u64,
     follows: Option<usize>,
     /// Since when the server has reported its current primary.
     follows_since: u64,
@@ -80,7 +80,7 @@ impl Sentinel {
         self.epoch = self.epoch.max(elected);
         let known = Known {
             heard: now,
-            told: now,
+            reported_at: now,
             follows_since: now,
             ..Known::default()
         };
@@ -130,7 +130,9 @@ impl Watch {
 
     fn looks_sane(&self, now: u64) -> bool {
         let known = &self.known[self.primary];
-        known.follows.is_none() && self.down_since.is_none() && now - known.told < 2 * INFO_PERIOD
+        known.follows.is_none()
+            && self.down_since.is_none()
+            && now - known.reported_at < 2 * INFO_PERIOD
     }
 
     /// Updates the Sentinel's view of a server from that server's status.
@@ -138,13 +140,13 @@ impl Watch {
         let known = &mut self.known[member];
         let data = &servers[member];
         known.heard = now;
-        if now - known.told < INFO_PERIOD {
+        if now - known.reported_at < INFO_PERIOD {
             return;
         }
         if known.follows != data.follows {
             (known.follows, known.follows_since) = (data.follows, now);
         }
-        (known.told, known.offset) = (now, data.log.len());
+        (known.reported_at, known.offset) = (now, data.log.len());
         known.promotable = data.promotable;
         known.unlinked_since = data.unlinked_since;
         if member == self.primary && data.follows.is_none() {
@@ -163,7 +165,7 @@ impl Watch {
             *member != self.primary
                 && self.may_promote(*member)
                 && now - known.heard <= DOWN_AFTER
-                && now - known.told <= FRESH
+                && now - known.reported_at <= FRESH
                 && unlinked <= down_for + UNLINKED_MAX
         };
         let able = (0..MEMBERS).filter(fits);
@@ -198,7 +200,7 @@ pub(super) fn step(
     now: u64,
     rng: &mut StdRng,
 ) -> Option<String> {
-    let mut told = None;
+    let mut reported = None;
     for own in 0..MEMBERS {
         let meets = |other: usize| other == own || (reached[own] && reached[other]);
         let Some(mut watch) = all[own].watch.take().filter(|_| all[own].runs) else {
@@ -219,7 +221,7 @@ pub(super) fn step(
         if let Some(failover) = elect(all, own, &others, &mut watch, now, rng) {
             let promoted = failover.promoted;
             let epoch = failover.epoch;
-            told = Some(format!("Sentinel {own} promotes {promoted} in {epoch}"));
+            reported = Some(format!("Sentinel {own} promotes {promoted} in {epoch}"));
             servers[promoted].turn(None);
             watch.failover = Some(failover);
         }
@@ -230,7 +232,7 @@ pub(super) fn step(
         }
         all[own].watch = Some(watch);
     }
-    told
+    reported
 }
 
 /// Requests votes once another Sentinel also considers the primary down. With a majority, returns the replica to promote.
@@ -254,12 +256,12 @@ fn elect(
     if watch.failover.is_some() || !is_down || !may_try {
         return None;
     }
-    let asked = others.iter().filter(|other| watches(&all[**other], false));
-    let asked: Vec<usize> = asked.copied().collect();
+    let requested = others.iter().filter(|other| watches(&all[**other], false));
+    let requested: Vec<usize> = requested.copied().collect();
     watch.tried = Some(now + rng.random_range(0..DESYNC_MAX));
     let epoch = all[own].epoch + 1;
     let own_vote = all[own].votes(epoch, watch.tried);
-    let votes = asked
+    let votes = requested
         .into_iter()
         .filter(|other| all[*other].votes(epoch, watch.tried));
     let elected = votes.count() > 0 && own_vote;
@@ -279,7 +281,7 @@ fn finish(watch: &mut Watch, servers: &mut [Data], meets: &impl Fn(usize) -> boo
         return;
     };
     let known = watch.known[failover.promoted];
-    if known.follows.is_none() && known.told > failover.since {
+    if known.follows.is_none() && known.reported_at > failover.since {
         watch.switch(failover.promoted, failover.epoch, now);
         for member in (0..MEMBERS).filter(|member| meets(*member)) {
             if watch.replicas[member] && servers[member].runs {
@@ -308,7 +310,7 @@ fn correct(watch: &Watch, servers: &mut [Data], meets: &impl Fn(usize) -> bool, 
     for member in (0..MEMBERS).filter(|member| watch.replicas[*member] && meets(*member)) {
         let known = &watch.known[member];
         let is_heard = now - known.heard <= DOWN_AFTER && servers[member].runs;
-        let contradicts = known.told == now
+        let contradicts = known.reported_at == now
             && known.follows.is_some_and(|other| other != watch.primary)
             && now - known.follows_since > CONTRADICTION_MAX;
         if is_heard && contradicts {

@@ -31,7 +31,7 @@ async fn account_with_role() -> Client {
     root
 }
 
-fn asked<'a>(more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
+fn parameters<'a>(more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
     let arn = ("RoleArn", "arn:aws:iam::123456789012:role/deploy");
     [&[arn, ("RoleSessionName", "nightly")], more].concat()
 }
@@ -41,7 +41,7 @@ async fn a_role_needs_both_its_trust_and_the_callers_own_policy() {
     let root = administrator(Enforce).await;
     let user = root.user("app", allow("sts:*")).await;
     let word = ("ExternalId", "word");
-    user.denied("AssumeRole", &asked(&[word]), "sts:AssumeRole")
+    user.denied("AssumeRole", &parameters(&[word]), "sts:AssumeRole")
         .await;
     create_role(
         &root,
@@ -66,9 +66,9 @@ async fn a_role_needs_both_its_trust_and_the_callers_own_policy() {
             "sts:SetSourceIdentity",
         ),
     ] {
-        client.denied("AssumeRole", &asked(more), words).await;
+        client.denied("AssumeRole", &parameters(more), words).await;
     }
-    let session = user.issue("AssumeRole", &asked(&[word])).await;
+    let session = user.issue("AssumeRole", &parameters(&[word])).await;
     let identity = session.ok("GetCallerIdentity", &[]).await;
     assert_eq!(
         text(&identity, "Arn"),
@@ -81,7 +81,7 @@ async fn a_session_policy_narrows_the_roles_present_permissions() {
     let root = account_with_role().await;
     let tables = policy(allow("dynamodb:*"));
     let mut session = root
-        .issue("AssumeRole", &asked(&[("Policy", &tables)]))
+        .issue("AssumeRole", &parameters(&[("Policy", &tables)]))
         .await;
     assert_eq!(session.may("dynamodb:ListTables", "*"), Ok(()));
     session.denied("ListUsers", &[], "no session policy").await;
@@ -91,7 +91,7 @@ async fn a_session_policy_narrows_the_roles_present_permissions() {
     root.ok("DetachRolePolicy", &[ROLE, ("PolicyArn", EVERYTHING)])
         .await;
     assert!(session.may("dynamodb:ListTables", "*").is_err());
-    session.token = root.issue("AssumeRole", &asked(&[])).await.token;
+    session.token = root.issue("AssumeRole", &parameters(&[])).await.token;
     assert_eq!(session.caller().err(), Some("InvalidClientTokenId"));
 }
 
@@ -108,7 +108,10 @@ async fn a_deleted_session_policy_does_not_widen_its_session() {
     )
     .await;
     let session = root
-        .issue("AssumeRole", &asked(&[("PolicyArns.member.1.arn", arn)]))
+        .issue(
+            "AssumeRole",
+            &parameters(&[("PolicyArns.member.1.arn", arn)]),
+        )
         .await;
     let decisions = || ["rds:StopDBInstance", "kms:Decrypt"].map(|it| session.may(it, "*").is_ok());
     assert_eq!(decisions(), [true, false]);
@@ -119,7 +122,7 @@ async fn a_deleted_session_policy_does_not_widen_its_session() {
 #[tokio::test]
 async fn a_new_role_of_the_same_name_does_not_revive_a_session() {
     let root = account_with_role().await;
-    let session = root.issue("AssumeRole", &asked(&[])).await;
+    let session = root.issue("AssumeRole", &parameters(&[])).await;
     assert!(session.caller().is_ok());
     root.ok("DetachRolePolicy", &[ROLE, ("PolicyArn", EVERYTHING)])
         .await;
@@ -132,7 +135,7 @@ async fn a_new_role_of_the_same_name_does_not_revive_a_session() {
 async fn sessions_last_as_long_as_at_aws() {
     let root = account_with_role().await;
     let user = root.user("app", allow("sts:*")).await;
-    let chained = user.issue("AssumeRole", &asked(&[])).await;
+    let chained = user.issue("AssumeRole", &parameters(&[])).await;
     for (client, action, seconds, expected_s) in [
         (&user, "GetSessionToken", None, Some(43_200)),
         (&user, "GetSessionToken", Some("129600"), Some(129_600)),
@@ -147,7 +150,7 @@ async fn sessions_last_as_long_as_at_aws() {
         (&chained, "AssumeRole", Some("3600"), Some(3_600)),
         (&chained, "AssumeRole", Some("3601"), None),
     ] {
-        let members = asked(seconds.map(|it| ("DurationSeconds", it)).as_slice());
+        let members = parameters(seconds.map(|it| ("DurationSeconds", it)).as_slice());
         let Some(expected_s) = expected_s else {
             let xml = client.ask(action, &members).await;
             assert_eq!(text(&xml, "Code"), Some("ValidationError"), "{xml}");
@@ -175,14 +178,14 @@ async fn a_chain_of_roles_keeps_only_transitive_tags_and_the_source_identity() {
     ];
     let first = account_with_role()
         .await
-        .issue("AssumeRole", &asked(&more))
+        .issue("AssumeRole", &parameters(&more))
         .await;
-    let second = first.issue("AssumeRole", &asked(&[])).await;
+    let second = first.issue("AssumeRole", &parameters(&[])).await;
     let keys = Value::from_iter(second.caller().unwrap().key.permissions.keys.clone());
     assert_eq!(keys["aws:PrincipalTag/Team"], "red");
     assert_eq!(keys["aws:SourceIdentity"], "ada");
     assert!(keys["aws:PrincipalTag/shift"].is_null());
-    let replacing = asked(&[
+    let replacing = parameters(&[
         ("Tags.member.1.Key", "TEAM"),
         ("Tags.member.1.Value", "blue"),
     ]);

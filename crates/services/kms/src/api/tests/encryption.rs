@@ -16,8 +16,8 @@ fn a_ciphertext_opens_only_whole_with_its_key_and_its_context() {
     let other = kms.key();
     let plaintext = BASE64_STANDARD.encode("marker".repeat(682));
     let context = json!({"tenant": "é", "purpose": "test"});
-    let asked = json!({"KeyId": key, "Plaintext": plaintext, "EncryptionContext": context});
-    let blob = bytes(&kms.ok("Encrypt", &asked)["CiphertextBlob"]);
+    let call = json!({"KeyId": key, "Plaintext": plaintext, "EncryptionContext": context});
+    let blob = bytes(&kms.ok("Encrypt", &call)["CiphertextBlob"]);
     assert!(!blob.windows(6).any(|part| part == b"marker"));
     let request = |blob: &[u8], context: &Value| json!({"CiphertextBlob": BASE64_STANDARD.encode(blob), "EncryptionContext": context});
     let mut whole = request(&blob, &context);
@@ -51,12 +51,12 @@ fn a_ciphertext_opens_only_whole_with_its_key_and_its_context() {
     }
     whole["KeyId"] = json!(other);
     assert_eq!(kms.code("Decrypt", &whole), "IncorrectKey");
-    let asked = json!({
+    let call = json!({
         "CiphertextBlob": whole["CiphertextBlob"], "SourceEncryptionContext": context, "DestinationKeyId": other,
     });
-    let moved = kms.ok("ReEncrypt", &asked);
-    let asked = json!({"CiphertextBlob": moved["CiphertextBlob"], "KeyId": other});
-    assert_eq!(kms.ok("Decrypt", &asked)["Plaintext"], plaintext);
+    let moved = kms.ok("ReEncrypt", &call);
+    let call = json!({"CiphertextBlob": moved["CiphertextBlob"], "KeyId": other});
+    assert_eq!(kms.ok("Decrypt", &call)["Plaintext"], plaintext);
 }
 
 #[test]
@@ -64,8 +64,8 @@ fn data_keys_outlive_a_rotation() {
     let kms = Kms::new();
     let key = kms.key();
     let open = |made: &Value| {
-        let asked = json!({"CiphertextBlob": made["CiphertextBlob"]});
-        bytes(&kms.ok("Decrypt", &asked)["Plaintext"])
+        let request = json!({"CiphertextBlob": made["CiphertextBlob"]});
+        bytes(&kms.ok("Decrypt", &request)["Plaintext"])
     };
     let before = kms.ok(
         "GenerateDataKey",

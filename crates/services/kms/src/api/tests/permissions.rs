@@ -81,7 +81,7 @@ fn policies_see_the_context_the_alias_and_the_calling_service() {
 fn a_named_grant_is_made_once_outlives_a_new_policy_and_ends_by_its_token() {
     let kms = Kms::new();
     let key = kms.key();
-    let mut asked =
+    let mut requested =
         json!({"KeyId": key, "Name": "one", "GranteePrincipal": APP, "Operations": ["Encrypt"]});
     let is_granted = || {
         format!(
@@ -91,10 +91,10 @@ fn a_named_grant_is_made_once_outlives_a_new_policy_and_ends_by_its_token() {
         .contains(APP)
     };
     assert!(!is_granted());
-    let made = kms.ok("CreateGrant", &asked);
-    assert_eq!(kms.ok("CreateGrant", &asked), made);
-    asked["Policy"] = kms.ok("GetKeyPolicy", &asked)["Policy"].take();
-    kms.ok("PutKeyPolicy", &asked);
+    let made = kms.ok("CreateGrant", &requested);
+    assert_eq!(kms.ok("CreateGrant", &requested), made);
+    requested["Policy"] = kms.ok("GetKeyPolicy", &requested)["Policy"].take();
+    kms.ok("PutKeyPolicy", &requested);
     assert!(is_granted());
     // The grant token format of released versions.
     let token = format!(
@@ -120,9 +120,13 @@ fn a_grant_takes_no_wildcard_variable_or_management_operation() {
             json!({"EncryptionContextSubset": {"a": "${aws:username}"}}),
         ),
     ] {
-        let mut asked =
+        let mut requested =
             json!({"KeyId": kms.key(), "GranteePrincipal": APP, "Operations": ["Encrypt"]});
-        asked[member] = value;
-        assert_eq!(kms.code("CreateGrant", &asked), "Validation", "{asked}");
+        requested[member] = value;
+        assert_eq!(
+            kms.code("CreateGrant", &requested),
+            "Validation",
+            "{requested}"
+        );
     }
 }

@@ -93,7 +93,7 @@ struct Step<'a> {
 
 /// The state that a global cluster's writer task keeps between reconcile passes.
 #[derive(Default)]
-struct Memory {
+struct WriterState {
     heartbeats: Heartbeats,
     stuck_since: Option<Instant>,
     rebuilt_at: Option<Instant>,
@@ -104,7 +104,7 @@ pub(super) async fn run(host: Arc<AgentHost>, id: String, writer: Writer) {
         .catalog
         .view()
         .watch(&[key_of::<GlobalCluster>(&id), key_of::<Cluster>("")]);
-    let mut memory = Memory::default();
+    let mut memory = WriterState::default();
     loop {
         changes.mark_unchanged();
         if let Err(error) = step(&host, &id, &writer, &mut memory).await {
@@ -118,7 +118,7 @@ async fn step(
     host: &AgentHost,
     id: &str,
     writer: &Writer,
-    memory: &mut Memory,
+    memory: &mut WriterState,
 ) -> Result<(), StepError> {
     let view = host.catalog.view();
     let Some((global, cluster)) = view.read::<GlobalCluster>(id)?.zip(member_of(view, id)?) else {
@@ -163,7 +163,7 @@ async fn step(
             step.follow(server.is_streaming().await?, memory).await
         }
         (None, None) => {
-            *memory = Memory::default();
+            *memory = WriterState::default();
             Ok(())
         }
         _ => Ok(()),
@@ -308,7 +308,7 @@ impl Step<'_> {
         .await
     }
 
-    async fn rejoin(&self, end: &Position, memory: &mut Memory) -> Result<(), StepError> {
+    async fn rejoin(&self, end: &Position, memory: &mut WriterState) -> Result<(), StepError> {
         let lost = self
             .global
             .record
@@ -328,7 +328,7 @@ impl Step<'_> {
         &self,
         why: &str,
         keeps_data: bool,
-        memory: &mut Memory,
+        memory: &mut WriterState,
     ) -> Result<(), StepError> {
         if self.own.rebuild.is_none()
             && memory
@@ -353,7 +353,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    async fn follow(&self, streams: bool, memory: &mut Memory) -> Result<(), StepError> {
+    async fn follow(&self, streams: bool, memory: &mut WriterState) -> Result<(), StepError> {
         let primary = self.heartbeat(&mut memory.heartbeats).await?;
         let is_streaming = streams && primary.is_some() && self.own.rebuild.is_none();
         if is_streaming != self.own.is_streaming {

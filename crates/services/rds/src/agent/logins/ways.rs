@@ -58,7 +58,7 @@ impl Ways {
 
     /// The hosts and ports that an IAM token may name. `shared` is the address of endpoints without their own, and `names` are
     /// further host names of endpoints.
-    pub(super) fn told(
+    pub(super) fn token_hosts(
         &self,
         region: &RegionName,
         shared: IpAddr,
@@ -99,21 +99,21 @@ mod tests {
     fn an_endpoint_has_its_address_its_name_and_the_configured_names() {
         let region = "us-east-1".parse().unwrap();
         let shared = "10.0.0.1".parse().unwrap();
-        let told = |at| {
+        let reported = |at| {
             let ways = Ways {
                 endpoints: vec![(member_endpoint_id("one"), at)],
                 resource_id: String::new(),
             };
-            ways.told(&region, shared, &[String::from("db.example.com")])
+            ways.token_hosts(&region, shared, &[String::from("db.example.com")])
         };
         let name = "one.quorate.us-east-1.rds.internal";
         let expected =
             |address: &str| [address, name, "db.example.com"].map(|host| (host.to_owned(), 5_432));
-        assert_eq!(told(5_432.into()), expected("10.0.0.1"));
+        assert_eq!(reported(5_432.into()), expected("10.0.0.1"));
         let own = EndpointAddress {
             host: Some("127.77.0.1".parse().unwrap()),
             port: 5_432,
         };
-        assert_eq!(told(own), expected("127.77.0.1"));
+        assert_eq!(reported(own), expected("127.77.0.1"));
     }
 }

@@ -36,7 +36,7 @@ impl Member {
             reads_only: false,
             aurora: None,
             // The replayed log may create accounts that use IAM tokens.
-            token_desk: self.host.token_desk(&self.resource_id),
+            token_server: self.host.token_server(&self.resource_id),
         };
         let paths = MysqlPaths::new(place.root(), &self.host.account)?;
         let server = MysqlServer::new(host, paths, limits(assignment.instance()));
@@ -61,7 +61,7 @@ impl Member {
                 pair: Pair::Apart,
             },
             aurora: None,
-            token_desk: None,
+            token_server: None,
             reads_only: false,
         };
         let paths = MysqlPaths::new(place.root(), &self.host.account)?;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use quorate_control::Progress;
 use quorate_engines::{EngineError, MemberMarker, MemberRole, StopMode};
 use quorate_mysql::{
-    FollowState, RunningMysql, Source, Trouble, UNREPEATABLE, apply_received, apply_rest,
+    FollowState, FollowerError, RunningMysql, Source, UNREPEATABLE, apply_received, apply_rest,
     differs_from_source, follow, follow_state, keep_applying, keep_configuration, keep_logs,
     keep_own_accounts, resume_receiving, stand_alone, undo_unanswered,
 };
@@ -92,7 +92,7 @@ impl Member {
             _ => None,
         };
         let renewal = renewal.map(|why| format!("it is copied afresh: {why}"));
-        self.tell(MemberReport {
+        self.send_report(MemberReport {
             engine: EngineState::Following,
             epoch: facts.own.epoch,
             streaming: state.is_some_and(|state| state.streaming),
@@ -114,7 +114,7 @@ impl Member {
         {
             return Ok(Progress::Done);
         }
-        if let Some(Trouble::Applying(code)) = state.and_then(|state| state.trouble)
+        if let Some(FollowerError::Applying(code)) = state.and_then(|state| state.trouble)
             && !is_replica
         {
             // No commit may rely on this standby: it stops acknowledging, and the primary continues without it.
@@ -207,7 +207,7 @@ impl Member {
     ) -> Result<Progress, StepError> {
         let streaming = state.is_some_and(|state| state.streaming);
         let trouble = state.and_then(|state| state.trouble);
-        if matches!(trouble, Some(Trouble::Receiving(code)) if code != NOT_THERE) {
+        if matches!(trouble, Some(FollowerError::Receiving(code)) if code != NOT_THERE) {
             let (_, silent_for) =
                 self.stream
                     .poll(streaming, facts.upstream.is_some(), Instant::now());
@@ -218,7 +218,7 @@ impl Member {
         }
         let is_hopeless = matches!(
             trouble,
-            Some(Trouble::Applying(_) | Trouble::Receiving(NOT_THERE))
+            Some(FollowerError::Applying(_) | FollowerError::Receiving(NOT_THERE))
         );
         self.watch_mysql_stream(assignment, facts, streaming, is_hopeless)
             .await
@@ -243,7 +243,7 @@ impl Member {
             let message = "The standby has all commits, but is far behind in applying them: a planned failover waits for it, and \
                            after a failure clients would. Large changes of tables without a primary key are the usual cause";
             assignment
-                .tell(&self.host, message, EventCategory::Notification)
+                .emit_event(&self.host, message, EventCategory::Notification)
                 .await?;
         }
         Ok(takeover)
@@ -355,7 +355,7 @@ impl Member {
 /// Whether the follower has received events that it cannot apply.
 fn cannot_apply(state: Option<FollowState>) -> bool {
     let trouble = state.and_then(|state| state.trouble);
-    matches!(trouble, Some(Trouble::Applying(_)))
+    matches!(trouble, Some(FollowerError::Applying(_)))
 }
 
 fn lag_ms(state: FollowState) -> Option<u64> {

@@ -79,7 +79,7 @@ impl Member {
             // The first supervision pass sets read-only mode again, with the accounts that may still write.
             reads_only: self.data.reads_only(),
             aurora: None,
-            token_desk: self.host.token_desk(&self.resource_id),
+            token_server: self.host.token_server(&self.resource_id),
         };
         let paths = self.mysql_paths()?;
         let server = MysqlServer::new(host, paths, limits(assignment.instance()));
@@ -142,7 +142,7 @@ impl Member {
         self.storage_full = self.data.is_disk_full;
         self.keep_archiving(assignment)?;
         self.keep_summing(assignment)?;
-        self.tell_leading(assignment);
+        self.report_leading(assignment);
         if self.keep_upgrade(assignment, server.clone()).await? {
             return Ok(Progress::Done);
         }
@@ -152,7 +152,7 @@ impl Member {
         if keep_own_accounts(server, Some(&first_accounts(assignment)?)).await? {
             let message = "The accounts that Quorate needs in the database were removed or changed, and have been restored";
             assignment
-                .tell(&self.host, message, EventCategory::Notification)
+                .emit_event(&self.host, message, EventCategory::Notification)
                 .await?;
         }
         if self.keep_mysql_writes(assignment, server).await?
@@ -173,7 +173,7 @@ impl Member {
         if has_copies || is_archived(assignment.instance()) {
             note_disabled_events(server).await?;
             // Only log an error: failing this supervision pass would delay the next poll of the standby.
-            if let Err(error) = self.tell_caveats(assignment, server).await {
+            if let Err(error) = self.report_caveats(assignment, server).await {
                 tracing::warn!(instance = %assignment.id(), %error, "the log was not checked for statements that copies apply differently");
             }
         }
@@ -204,13 +204,14 @@ impl Member {
         {
             return Ok(());
         }
-        if purge_logs_beyond(server, free_bytes, archived_until).await? && !self.data.has_told_purge
+        if purge_logs_beyond(server, free_bytes, archived_until).await?
+            && !self.data.has_reported_purge
         {
             let message = "Binary logs are removed early, because they exceed the free storage. Backups are not affected.";
             assignment
-                .tell(&self.host, message, EventCategory::Notification)
+                .emit_event(&self.host, message, EventCategory::Notification)
                 .await?;
-            self.data.has_told_purge = true;
+            self.data.has_reported_purge = true;
         }
         Ok(())
     }
@@ -243,7 +244,7 @@ impl Member {
     }
 
     /// Tells users of statements that make replicas diverge, once for each kind while the server runs.
-    async fn tell_caveats(
+    async fn report_caveats(
         &mut self,
         assignment: &Assignment,
         server: &RunningMysql,
@@ -255,7 +256,7 @@ impl Member {
                 .is_some_and(|engine| engine.caveats.insert(caveat))
             {
                 assignment
-                    .tell(&self.host, &caveat.to_string(), EventCategory::Notification)
+                    .emit_event(&self.host, &caveat.to_string(), EventCategory::Notification)
                     .await?;
             }
         }

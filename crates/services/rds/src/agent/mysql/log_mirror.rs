@@ -11,7 +11,7 @@ use bytes::Bytes;
 use quorate_base::{Epoch, NodeId};
 use quorate_control::NodeRecord;
 use quorate_mysql::{
-    LogMirror, LogRange, LogSize, MysqlPaths, RunningMysql, WholeMirror, is_log_read_by_users,
+    CompleteMirror, LogMirror, LogRange, LogSize, MysqlPaths, RunningMysql, is_log_read_by_users,
     number_log_apart,
 };
 use quorate_region::transport::{Requester, Router};
@@ -148,7 +148,7 @@ impl Member {
         &mut self,
         assignment: &Assignment,
         server: &RunningMysql,
-    ) -> Option<WholeMirror> {
+    ) -> Option<CompleteMirror> {
         let mirror = self.mirroring.pull.take()?.end().await;
         let completed = mirror.complete(server).await;
         let warn = |error| tracing::warn!(instance = %assignment.id(), %error, "the standby leads with a binary log of its own");
@@ -161,7 +161,7 @@ impl Member {
         &mut self,
         assignment: &Assignment,
         server: &RunningMysql,
-        mirror: WholeMirror,
+        mirror: CompleteMirror,
     ) -> Result<(), StepError> {
         let replaced = mirror.replace_log_of(server).await;
         self.kill_engine().await;
@@ -242,7 +242,7 @@ impl Puller {
             let part: Bytes = self.ask(RANGE_METHOD, &(&self.primary, &range)).await?;
             mirror.add(range, part.into()).await?;
         }
-        mirror.note_whole(sizes);
+        mirror.note_complete(sizes);
         Ok(())
     }
 
@@ -254,11 +254,11 @@ impl Puller {
         let node = &self.primary.node;
         let known = self.host.catalog.view().read::<NodeRecord>(node.as_str())?;
         let known = known.ok_or_else(|| StepError::Host(format!("{node} is not registered")))?;
-        let asked = self
-            .host
-            .caller
-            .call(node, known.record.address, method, question, ANSWER_MAX);
-        match self.stop.run_until_cancelled(asked).await {
+        let requested =
+            self.host
+                .caller
+                .call(node, known.record.address, method, question, ANSWER_MAX);
+        match self.stop.run_until_cancelled(requested).await {
             Some(answer) => answer.map_err(|e| StepError::Host(e.to_string())),
             None => Err(StepError::Host(String::from("the mirroring has ended"))),
         }

@@ -113,7 +113,7 @@ impl Member {
         }
         // From here on, no commit relies on this follower's old data.
         self.end_engine(StopMode::Fast).await;
-        let Some(incarnation) = self.begin_another_life(assignment).await? else {
+        let Some(incarnation) = self.begin_incarnation(assignment).await? else {
             return Ok(self.paths.discard_image()?);
         };
         self.paths.take_image()?;

@@ -34,7 +34,7 @@ impl Member {
         let streaming = lag.is_some_and(|lag| lag.streaming);
         self.watch_data(assignment).await;
         self.storage_full = self.follower_lacks_space(facts);
-        self.tell(MemberReport {
+        self.send_report(MemberReport {
             engine: EngineState::Following,
             epoch: facts.own.epoch,
             streaming,
@@ -206,7 +206,7 @@ impl Member {
         assignment: &Assignment,
         from: &UpstreamFacts,
     ) -> Result<Progress, StepError> {
-        self.tell_building(assignment).await?;
+        self.report_building(assignment).await?;
         let fresh = match self.fresh_copy(Some(&from.lineage)).await {
             // An unreachable source is no failure of this instance: the copy is retried when the source is back.
             Err(error) if !answers(from.address).await => return Err(StepError::Source(error)),

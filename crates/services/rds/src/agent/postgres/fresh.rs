@@ -143,7 +143,7 @@ impl Member {
     pub(crate) async fn take_fresh(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         // From here on, no commit relies on this follower's old data.
         self.end_engine(StopMode::Fast).await;
-        let incarnation = self.begin_another_life(assignment).await?;
+        let incarnation = self.begin_incarnation(assignment).await?;
         let (Some(fresh), Some(incarnation)) = (self.fresh.take(), incarnation) else {
             return Ok(self.discard_fresh()?);
         };
@@ -163,7 +163,7 @@ impl Member {
 
     /// Starts a new incarnation of a standby that is copied afresh, so that a pending in-sync declaration for the old copy cannot
     /// apply to the new one. None if it was already declared in sync, or the member is gone or is now primary.
-    pub(crate) async fn begin_another_life(
+    pub(crate) async fn begin_incarnation(
         &self,
         assignment: &Assignment,
     ) -> Result<Option<u32>, StepError> {
@@ -180,7 +180,7 @@ impl Member {
             assignment
                 .change(&self.host, event, |instance| {
                     let topology = &mut instance.topology;
-                    topology.begin_another_life(&node, present, UnixMillis::now());
+                    topology.begin_incarnation(&node, present, UnixMillis::now());
                 })
                 .await?;
         }

@@ -17,7 +17,7 @@ use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::agent::settings::{replica_slot, standby_slot};
-use crate::agent::sync::{Seen, StandbyLife};
+use crate::agent::sync::{Seen, StandbyIncarnation};
 use crate::decide::sync::CAUGHT_UP_BYTES;
 use crate::model::Role;
 use crate::model::{EventCategory, Order};
@@ -38,7 +38,7 @@ impl Member {
         self.keep_statistics(assignment, server.clone()).await?;
         self.watch_data(assignment).await;
         self.storage_full = self.data.is_disk_full;
-        self.tell_leading(assignment);
+        self.report_leading(assignment);
         if self.renews_in_place(assignment, server).await? {
             return Ok(Progress::Done);
         }
@@ -50,8 +50,9 @@ impl Member {
         {
             return Ok(Progress::Done);
         }
-        let told = self.data_report().reads_only;
-        if self.keep_parameters(assignment, server).await? || self.data_report().reads_only != told
+        let reported = self.data_report().reads_only;
+        if self.keep_parameters(assignment, server).await?
+            || self.data_report().reads_only != reported
         {
             return Ok(Progress::Done);
         }
@@ -80,9 +81,9 @@ impl Member {
         let message = format!(
             "The primary restarts in place with the new class or version, to keep its {kept}"
         );
-        let told = Some((message.as_str(), EventCategory::Maintenance));
+        let event = Some((message.as_str(), EventCategory::Maintenance));
         assignment
-            .change(&self.host, told, |instance| {
+            .change(&self.host, event, |instance| {
                 if instance.order == Some(Order::HandOver) {
                     instance.order = Some(Order::Reboot);
                 }
@@ -173,13 +174,13 @@ impl Member {
         admin: &tokio_postgres::Client,
     ) -> Result<(), StepError> {
         if !self.engine.as_ref().is_some_and(|engine| engine.reads_only) {
-            self.data.told_at = None;
+            self.data.read_only_at = None;
             return Ok(());
         }
-        match &self.data.told_at {
-            Some(told_at) => end_writes_before(admin, told_at).await?,
+        match &self.data.read_only_at {
+            Some(read_only_at) => end_writes_before(admin, read_only_at).await?,
             // Only note the time for now: short write transactions may end by themselves before the next poll.
-            None => self.data.told_at = Some(server_time(admin).await?),
+            None => self.data.read_only_at = Some(server_time(admin).await?),
         }
         Ok(())
     }
@@ -191,7 +192,7 @@ impl Member {
         peers: &[ReplicationPeer],
         head: WalPosition,
     ) -> Result<bool, StepError> {
-        let standby = StandbyLife::of(&assignment.instance().topology);
+        let standby = StandbyIncarnation::of(&assignment.instance().topology);
         let peer = peers
             .iter()
             .find(|p| Some(&p.application_name) == standby.as_ref().map(|s| &s.name));

@@ -73,7 +73,7 @@ pub(super) async fn restore_logical_slots(
     };
     for message in messages {
         assignment
-            .tell(host, &message, EventCategory::Notification)
+            .emit_event(host, &message, EventCategory::Notification)
             .await?;
     }
     Ok(())

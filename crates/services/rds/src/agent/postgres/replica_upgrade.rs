@@ -66,17 +66,17 @@ impl Member {
         let follows = assignment.instance().source.as_ref();
         let now = UnixMillis::now();
         let message = "The engine version upgrade finished.";
-        let told = Some((message, EventCategory::Maintenance));
+        let event = Some((message, EventCategory::Maintenance));
         tracing::info!(instance = %assignment.id(), source = ?source.lineage, "a replica has another major version");
         assignment
-            .change(&self.host, told, |instance| {
+            .change(&self.host, event, |instance| {
                 let follows_still = instance.source.as_ref() == follows;
                 let Some(upgrade) = instance.upgrade.take_if(|_| follows_still) else {
                     return;
                 };
                 instance.topology.upgrade(now);
                 instance.settings.engine_version = upgrade.to;
-                instance.settings.version_asked = upgrade.told;
+                instance.settings.version_asked = upgrade.reported;
                 instance.settings.parameter_group = upgrade.parameter_group;
             })
             .await

@@ -133,16 +133,16 @@ fn check_source(context: &Context<'_>, blue: &Side) -> Result<()> {
 }
 
 async fn target(context: &Context<'_>, blue: &Side) -> Result<Target> {
-    let (params, (engine, current, told)) = (&context.params, blue.engine());
+    let (params, (engine, current, reported)) = (&context.params, blue.engine());
     let later = migration::later_version(
         context,
         engine,
-        (current, told),
+        (current, reported),
         params.text("TargetEngineVersion"),
     )
     .await?;
     let (version, version_asked) =
-        later.map_or((current.to_owned(), None), |it| (it.version, it.told));
+        later.map_or((current.to_owned(), None), |it| (it.version, it.reported));
     let (class, own_group, cluster_group) = match blue {
         Side::Instance(it) => (
             &it.record.settings.class,
@@ -190,10 +190,10 @@ async fn target(context: &Context<'_>, blue: &Side) -> Result<Target> {
         None => None,
     };
     let class = match params.text("TargetDBInstanceClass") {
-        Some(asked) if asked != class && find_class(asked).is_none() => {
-            return invalid(format!("Invalid DB instance class: {asked}"));
+        Some(requested) if requested != class && find_class(requested).is_none() => {
+            return invalid(format!("Invalid DB instance class: {requested}"));
         }
-        asked => asked.unwrap_or(class).to_owned(),
+        requested => requested.unwrap_or(class).to_owned(),
     };
     Ok(Target {
         is_major: version != current && !is_minor_upgrade(current, &version),

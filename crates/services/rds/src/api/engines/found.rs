@@ -122,7 +122,7 @@ impl Engines {
         &self,
         context: &Context<'_>,
         engine: ApiEngine,
-        asked: Option<&str>,
+        requested: Option<&str>,
     ) -> Result<String> {
         if self.zones_reported.is_empty() {
             return Err(RdsError::RegionStarting(context.region.name.clone()));
@@ -137,52 +137,53 @@ impl Engines {
             )));
         }
         self.versions(engine)
-            .find(|version| Some(*version) == asked)
-            .or_else(|| self.preferred(engine, asked))
-            .or_else(|| self.substitute(engine, asked?))
+            .find(|version| Some(*version) == requested)
+            .or_else(|| self.preferred(engine, requested))
+            .or_else(|| self.substitute(engine, requested?))
             .map(str::to_owned)
             .ok_or_else(|| {
-                let asked = asked.unwrap_or_default();
-                let remedy = how_to_add(engine, asked);
+                let requested = requested.unwrap_or_default();
+                let remedy = how_to_add(engine, requested);
                 RdsError::InvalidCombination(format!(
-                    "Cannot find version {asked} for {}{remedy}",
+                    "Cannot find version {requested} for {}{remedy}",
                     engine.name()
                 ))
             })
     }
 
     /// The installed version that substitutes for a missing one, if the region allows that.
-    pub(crate) fn substitute(&self, engine: ApiEngine, asked: &str) -> Option<&str> {
-        if !self.takes_nearest || self.preferred(engine, Some(asked)).is_some() {
+    pub(crate) fn substitute(&self, engine: ApiEngine, requested: &str) -> Option<&str> {
+        if !self.takes_nearest || self.preferred(engine, Some(requested)).is_some() {
             return None;
         }
         self.preferred(
             engine,
-            Some(major_of(nearest(engine, asked, self.versions(engine))?)),
+            Some(major_of(nearest(engine, requested, self.versions(engine))?)),
         )
     }
 
     /// The version to report to users, if a different installed version substitutes for the requested one.
-    pub(crate) fn told(
+    pub(crate) fn reported_version(
         &self,
         engine: ApiEngine,
         resolved: &str,
-        asked: Option<&str>,
+        requested: Option<&str>,
     ) -> Option<String> {
-        let substituted = asked.filter(|asked| self.substitute(engine, asked).is_some());
+        let substituted =
+            requested.filter(|requested| self.substitute(engine, requested).is_some());
         substituted
             .map(str::to_owned)
-            .or_else(|| version_asked(resolved, asked))
+            .or_else(|| version_asked(resolved, requested))
     }
 
     /// An engine's installed versions, plus the requested version if an installed one can substitute for it.
     pub(crate) fn offered<'a>(
         &'a self,
         engine: ApiEngine,
-        asked: Option<&'a str>,
+        requested: Option<&'a str>,
     ) -> impl Iterator<Item = &'a str> {
         self.versions(engine)
-            .chain(asked.filter(|asked| self.substitute(engine, asked).is_some()))
+            .chain(requested.filter(|requested| self.substitute(engine, requested).is_some()))
     }
 
     /// The parameter group family of the installed engine that runs in place of this family.
@@ -194,8 +195,9 @@ impl Engines {
     }
 
     /// The best installed version that matches the requested one; the newest among equally suitable ones.
-    fn preferred(&self, engine: ApiEngine, asked: Option<&str>) -> Option<&str> {
-        let is_match = |version: &str| asked.is_none_or(|asked| matches_version(version, asked));
+    fn preferred(&self, engine: ApiEngine, requested: Option<&str>) -> Option<&str> {
+        let is_match =
+            |version: &str| requested.is_none_or(|requested| matches_version(version, requested));
         let all = self.versions.iter();
         let fitting = all.filter(|((of, ..), (version, _))| *of == engine && is_match(version));
         // Among equally suitable versions this picks the last, which is the newest.

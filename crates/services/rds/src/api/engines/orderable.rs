@@ -39,7 +39,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     for (engine, version) in versions {
         if !params
             .text("EngineVersion")
-            .is_none_or(|asked| matches_version(version, asked))
+            .is_none_or(|requested| matches_version(version, requested))
         {
             continue;
         }

@@ -7,8 +7,8 @@ use crate::api::engines::Engines;
 use crate::api::filter::Filters;
 use crate::api::{Context, Reply};
 use crate::offerings::{
-    ApiEngine, is_major_upgrade, is_minor_upgrade, lacks_modules, major_asked, major_of,
-    matches_version, version_key,
+    ApiEngine, is_major_upgrade, is_minor_upgrade, lacks_modules, major_of, matches_version,
+    requested_major, version_key,
 };
 
 /// `DescribeDBEngineVersions`.
@@ -32,14 +32,14 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
             .offered(engine, params.text("EngineVersion"))
             .map(move |version| (engine, version))
     };
-    let mut shown: Vec<(ApiEngine, &str)> =
+    let mut listed: Vec<(ApiEngine, &str)> =
         ApiEngine::ALL.into_iter().flat_map(of_engine).collect();
-    shown.retain(|(engine, version)| {
+    listed.retain(|(engine, version)| {
         let family = format!("{}{}", engine.name(), major(*engine, version));
         params.admits("Engine", engine.name())
             && params
                 .text("EngineVersion")
-                .is_none_or(|asked| matches_version(version, asked))
+                .is_none_or(|requested| matches_version(version, requested))
             && params.admits("DBParameterGroupFamily", &family)
             && filters.pass(|name, value| match name {
                 "db-parameter-group-family" => value == family,
@@ -54,17 +54,17 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         // MySQL's default is an 8.0 version, as for a request without a version.
         let is_later =
             |engine, version| engine == ApiEngine::AuroraMysql && major_of(version) != "8.0";
-        shown.sort_by_key(|&(engine, version)| {
+        listed.sort_by_key(|&(engine, version)| {
             (engine, lacks_modules(version), is_later(engine, version))
         });
-        shown.dedup_by_key(|(engine, _)| *engine);
+        listed.dedup_by_key(|(engine, _)| *engine);
     }
     let key = |(engine, version): &(ApiEngine, &str)| {
         let numbers = version_key(version).into_iter();
         let numbers = numbers.map(|n| format!("{n:06}.")).collect::<String>();
         format!("{}/{numbers}", engine.name())
     };
-    let page = page.cut(shown, key);
+    let page = page.cut(listed, key);
     Ok(page.into_result("DBEngineVersions", |(engine, version)| {
         let all: Vec<&str> = engines.versions(engine).collect();
         version_element(context, engine, version, &all)
@@ -72,7 +72,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 }
 
 fn major(engine: ApiEngine, version: &str) -> String {
-    major_asked(engine, version).unwrap_or_else(|| major_of(version).to_owned())
+    requested_major(engine, version).unwrap_or_else(|| major_of(version).to_owned())
 }
 
 fn version_element(

@@ -19,7 +19,7 @@ use crate::clusters::model::{Cluster, ClusterSettings, Lineage};
 use crate::clusters::records;
 use crate::global::GlobalCluster;
 use crate::model::{Host, Tag, resource_id};
-use crate::offerings::{ApiEngine, Program, major_asked};
+use crate::offerings::{ApiEngine, Program, requested_major};
 
 const OF_SOURCE: [&str; 3] = ["Engine", "EngineVersion", "DatabaseName"];
 /// Terraform's provider upgrades each member after "doesn't support minor version upgrades", and its older versions after "only
@@ -137,13 +137,15 @@ async fn source(context: &Context<'_>) -> Result<Option<Stored<Cluster>>> {
 /// The settings of a global cluster without a source.
 async fn settings(context: &Context<'_>) -> Result<ClusterSettings> {
     let params = &context.params;
-    let Some(asked) = params.text("Engine") else {
+    let Some(requested) = params.text("Engine") else {
         return invalid(
             "When creating standalone global cluster, value for engineName should be specified",
         );
     };
-    let Some(engine) = ApiEngine::find(asked).filter(|it| it.is_clusters()) else {
-        return invalid(format!("Invalid DB engine for a global cluster: {asked}"));
+    let Some(engine) = ApiEngine::find(requested).filter(|it| it.is_clusters()) else {
+        return invalid(format!(
+            "Invalid DB engine for a global cluster: {requested}"
+        ));
     };
     let engines = Engines::read(context).await?;
     let engine_version = engines.resolve(context, engine, params.text("EngineVersion"))?;
@@ -153,7 +155,11 @@ async fn settings(context: &Context<'_>) -> Result<ClusterSettings> {
         .transpose()?;
     Ok(ClusterSettings {
         engine: engine.name().to_owned(),
-        version_asked: engines.told(engine, &engine_version, params.text("EngineVersion")),
+        version_asked: engines.reported_version(
+            engine,
+            &engine_version,
+            params.text("EngineVersion"),
+        ),
         engine_version,
         database_name: database.map(str::to_owned),
         storage_encrypted: params.flag("StorageEncrypted")?,
@@ -195,10 +201,10 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     }
     let engines = Engines::read(context).await?;
     change(context, |global| {
-        if let Some(asked) = params.text("EngineVersion")
-            && asked != global.engine_version
+        if let Some(requested) = params.text("EngineVersion")
+            && requested != global.engine_version
         {
-            global.engine_version = next_version(context, &engines, global, asked)?;
+            global.engine_version = next_version(context, &engines, global, requested)?;
         }
         global.name.clone_from(name.as_ref().unwrap_or(&present));
         if let Some(protects) = params.boolean("DeletionProtection")? {
@@ -214,7 +220,7 @@ fn next_version(
     context: &Context<'_>,
     engines: &Engines,
     global: &GlobalCluster,
-    asked: &str,
+    requested: &str,
 ) -> Result<String> {
     let Some(engine) = ApiEngine::find(&global.engine) else {
         return invalid(format!(
@@ -223,12 +229,12 @@ fn next_version(
         ));
     };
     if global.members.is_empty() {
-        let resolved = engines.resolve(context, engine, Some(asked))?;
+        let resolved = engines.resolve(context, engine, Some(requested))?;
         return Ok(engines
-            .told(engine, &resolved, Some(asked))
+            .reported_version(engine, &resolved, Some(requested))
             .unwrap_or(resolved));
     }
-    if major_asked(engine, asked) == major_asked(engine, &global.engine_version) {
+    if requested_major(engine, requested) == requested_major(engine, &global.engine_version) {
         invalid(NO_MINOR_UPGRADE)
     } else {
         refused(NO_MAJOR_UPGRADE)

@@ -15,8 +15,8 @@ const NAME_CHARS_MAX: usize = 63;
 pub(crate) fn license(params: &Params<'_>, engine_version: &str) -> Result<()> {
     let license = Program::of_version(engine_version).license();
     match params.text("LicenseModel") {
-        Some(asked) if asked != license => refused(format!(
-            "Invalid value '{asked}' for LicenseModel. Offered here: {license}"
+        Some(requested) if requested != license => refused(format!(
+            "Invalid value '{requested}' for LicenseModel. Offered here: {license}"
         )),
         _ => Ok(()),
     }

@@ -157,7 +157,7 @@ async fn settings(context: &Context<'_>) -> Result<(Settings, Option<NewSecret>)
     let default_group = default_group(name, &engine_version);
     let group = params.text_or("DBParameterGroupName", &default_group);
     let parameter_group = parameter_group_for(context, group, name, &engine_version).await?;
-    let option_group = option_group::asked(context, name, &engine_version, None).await?;
+    let option_group = option_group::requested(context, name, &engine_version, None).await?;
     tokens::check(context, &engine_version).await?;
     let mut settings = Settings {
         has_later_defaults: true,
@@ -197,24 +197,24 @@ async fn version(
     engines: &Engines,
     engine: ApiEngine,
 ) -> Result<(String, Option<String>)> {
-    let asked = context.params.text("EngineVersion");
-    let resolved = engines.resolve(context, engine, asked)?;
-    let told = engines.told(engine, &resolved, asked);
-    if is_stand_in(&resolved) && told.is_some() {
+    let requested = context.params.text("EngineVersion");
+    let resolved = engines.resolve(context, engine, requested)?;
+    let reported = engines.reported_version(engine, &resolved, requested);
+    if is_stand_in(&resolved) && reported.is_some() {
         for own in engines.mysql_of_series(&resolved) {
             // Ignore why this MySQL version cannot serve the request. The reason either does not apply to the MariaDB fallback, or
             // is reported for MariaDB later.
             let serves = place(context, engines, own).await.is_ok()
                 && tokens::check(context, own).await.is_ok()
-                && option_group::asked(context, engine.name(), own, None)
+                && option_group::requested(context, engine.name(), own, None)
                     .await
                     .is_ok();
             if serves {
-                return Ok((own.to_owned(), told));
+                return Ok((own.to_owned(), reported));
             }
         }
     }
-    Ok((resolved, told))
+    Ok((resolved, reported))
 }
 
 /// A new instance's placement: subnet group, Multi-AZ and zone.
@@ -260,7 +260,7 @@ pub(crate) fn master(context: &Context<'_>, program: Program, kind: &str) -> Res
     let params = &context.params;
     let username = given(params, "MasterUsername")?;
     check::master_username(program, username)?;
-    let secret = NewSecret::asked(context, kind, username)?;
+    let secret = NewSecret::requested(context, kind, username)?;
     let verifier = if let Some(secret) = &secret {
         secret.verifier(program)
     } else {

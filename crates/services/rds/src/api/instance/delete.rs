@@ -13,16 +13,16 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     let params = &context.params;
     let name = params.required("DBInstanceIdentifier")?;
     let skips = params.flag("SkipFinalSnapshot")?;
-    let asked = params.text(SNAPSHOT);
+    let requested = params.text(SNAPSHOT);
     retry(|| async {
         let fleet = Fleet::read(context).await?;
         let stored = fleet.find(context, name)?.clone();
-        check(&stored, skips, asked)?;
+        check(&stored, skips, requested)?;
         fleet.require_no_cluster_follows(&stored)?;
         let mut instance = stored.record.clone();
         instance.status = Status::Deleting;
         instance.order = None;
-        let txn = if let Some(snapshot) = asked {
+        let txn = if let Some(snapshot) = requested {
             let (id, _, txn) =
                 snapshot::intent(context, &stored, (SNAPSHOT, snapshot), &[]).await?;
             instance.final_snapshot = Some(id);

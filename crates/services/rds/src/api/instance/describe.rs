@@ -28,15 +28,15 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let filters = Filters::read(&context.params, &FILTERS)?;
     let fleet = Fleet::read(context).await?;
     let backups = Backups::seen(context)?;
-    let mut shown = all(&fleet);
+    let mut listed = all(&fleet);
     if let Some(name) = context.params.text("DBInstanceIdentifier") {
         let id = id_of(context, name);
-        shown.retain(|instance| instance.id == id);
-        if shown.is_empty() {
+        listed.retain(|instance| instance.id == id);
+        if listed.is_empty() {
             return Err(RdsError::InstanceNotFound(name.to_owned()));
         }
     }
-    shown.retain(|instance| {
+    listed.retain(|instance| {
         filters.pass(|name, value| match name {
             "db-cluster-id" => instance.cluster() == Some(&cluster::id_of(context, value)),
             "db-instance-id" => instance.id == id_of(context, value),
@@ -46,7 +46,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
             _ => false,
         })
     });
-    let page = page.cut(shown, |instance| instance.id.to_owned());
+    let page = page.cut(listed, |instance| instance.id.to_owned());
     Ok(page.into_result("DBInstances", |instance| {
         let element = shape::db_instance(context, &fleet, instance.id, &instance.record);
         match instance.member {

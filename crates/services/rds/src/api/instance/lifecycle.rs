@@ -45,7 +45,7 @@ pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
 pub(crate) async fn stop(context: &Context<'_>) -> Reply {
     const SNAPSHOT: &str = "DBSnapshotIdentifier";
     let name = context.params.required("DBInstanceIdentifier")?;
-    let asked = context.params.text(SNAPSHOT);
+    let requested = context.params.text(SNAPSHOT);
     retry(|| async {
         let fleet = Fleet::read(context).await?;
         let stored = fleet.find(context, name)?.clone();
@@ -56,7 +56,7 @@ pub(crate) async fn stop(context: &Context<'_>) -> Reply {
                 .settings
                 .set_member("DBCapacityReservationIdentifier", &[]);
         }
-        let txn = if let Some(snapshot) = asked {
+        let txn = if let Some(snapshot) = requested {
             let (id, _, txn) =
                 snapshot::intent(context, &stored, (SNAPSHOT, snapshot), &[]).await?;
             // The engine takes the snapshot, and then stops.
@@ -180,6 +180,6 @@ pub(super) async fn write(
     let txn = txn.replace(stored, instance);
     context.commit(txn).await?;
     let fleet = fleet.with(&stored.id, instance.clone());
-    let shown = shape::db_instance(context, &fleet, &stored.id, instance);
-    Ok(vec![shown.field_if("LatestRestorableTime", latest)])
+    let view = shape::db_instance(context, &fleet, &stored.id, instance);
+    Ok(vec![view.field_if("LatestRestorableTime", latest)])
 }

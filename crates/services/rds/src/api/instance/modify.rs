@@ -29,11 +29,11 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     password.map(check::password).transpose()?;
     // Compute the password verifier only once, because each computation uses a new salt.
     let verifier = password.map(|password| program.verifier(password));
-    let mut asked = asked(context)?;
+    let mut wanted = requested(context)?;
     if let Some(port) = check::port(params, "DBPortNumber")? {
         let present = instance.endpoint;
         let pending = instance.pending.endpoint;
-        asked.endpoint = Some(ports::other_port(context, present, pending, port)?);
+        wanted.endpoint = Some(ports::other_port(context, present, pending, port)?);
     }
     retry(|| async {
         let fleet = Fleet::read(context).await?;
@@ -45,13 +45,13 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         let settings = &stored.record.settings;
         let master = (context.secret_kind(), settings.master_username.as_str());
         let secret = settings.master_secret.as_ref();
-        let master = MasterChange::asked(context, secret, master, program).await?;
-        let mut asked = ModifyRequest {
+        let master = MasterChange::requested(context, secret, master, program).await?;
+        let mut wanted = ModifyRequest {
             verifier: verifier.clone().or_else(|| master.verifier.clone()),
             master_secret: master.secret.clone(),
-            ..asked.clone()
+            ..wanted.clone()
         };
-        let txn = refer(context, &fleet, &stored, &mut asked).await?;
+        let txn = refer(context, &fleet, &stored, &mut wanted).await?;
         let txn = master.add_to(txn);
         let mut instance = stored.record.clone();
         let settings = &mut instance.settings;
@@ -60,14 +60,14 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         members.modify(&context.request, settings, pending)?;
         window::change(context, settings)?;
         recorded::change(context, &settings.engine, &mut settings.recorded)?;
-        asked.plan(&stored, &mut instance)?;
+        wanted.plan(&stored, &mut instance)?;
         write(context, fleet, &stored, &instance, txn).await
     })
     .await
 }
 
 /// The request parameters that can be checked without the instance.
-fn asked(context: &Context<'_>) -> Result<ModifyRequest> {
+fn requested(context: &Context<'_>) -> Result<ModifyRequest> {
     let params = &context.params;
     let new_id =
         identifier::other_id(params, "NewDBInstanceIdentifier")?.map(|id| context.record_id(id));
@@ -95,7 +95,7 @@ async fn refer(
     context: &Context<'_>,
     fleet: &Fleet,
     stored: &Stored<Instance>,
-    asked: &mut ModifyRequest,
+    requested: &mut ModifyRequest,
 ) -> Result<Txn> {
     let settings = &stored.record.settings;
     let engine = settings.engine.as_str();
@@ -111,33 +111,33 @@ async fn refer(
     }
     check::license(&context.params, &settings.engine_version)?;
     tokens::check(context, &settings.engine_version).await?;
-    let major = take_version(context, fleet, stored, asked).await?;
+    let major = take_version(context, fleet, stored, requested).await?;
     let version = major.as_ref().unwrap_or(&settings.engine_version);
     let before = settings.option_group.as_ref().filter(|_| major.is_none());
-    asked.option_group = option_group::asked(context, engine, version, before).await?;
-    let mut txn = option_group::hold(context, Txn::new(), asked.option_group.as_ref()).await?;
+    requested.option_group = option_group::requested(context, engine, version, before).await?;
+    let mut txn = option_group::hold(context, Txn::new(), requested.option_group.as_ref()).await?;
     let taken = match &major {
-        Some(_) => &mut asked.next_group,
-        None => &mut asked.parameter_group,
+        Some(_) => &mut requested.next_group,
+        None => &mut requested.parameter_group,
     };
     if let Some(name) = taken {
         *name = parameter_group_for(context, name, engine, version).await?;
         txn = hold_parameter_group(context, txn, name).await?;
     }
-    if let Some(name) = &asked.subnet_group {
+    if let Some(name) = &requested.subnet_group {
         let (id, _, group) = subnet_group::find(context, name).await?;
-        asked.subnet_group = Some(id);
+        requested.subnet_group = Some(id);
         txn = txn.hold(&group);
     }
-    if asked.multi_az == Some(true) {
+    if requested.multi_az == Some(true) {
         let engines = Engines::read(context).await?;
         engines.check_capacity(context, &settings.engine_version, None, true)?;
     }
-    if let Some(at) = asked.endpoint {
+    if let Some(at) = requested.endpoint {
         let endpoint = member_endpoint_id(&stored.id);
         txn = ports::claim_other(context, fleet, txn, &endpoint, at).await?;
     }
-    if let Some(new_id) = asked.new_id.as_ref().filter(|id| **id != stored.id) {
+    if let Some(new_id) = requested.new_id.as_ref().filter(|id| **id != stored.id) {
         let promised = stored.record.pending.new_id.as_ref() == Some(new_id);
         if fleet.is_taken(new_id) && !promised {
             return Err(RdsError::InstanceAlreadyExists);
@@ -155,45 +155,45 @@ async fn take_version(
     context: &Context<'_>,
     fleet: &Fleet,
     stored: &Stored<Instance>,
-    asked: &mut ModifyRequest,
+    requested: &mut ModifyRequest,
 ) -> Result<Option<String>> {
     let settings = &stored.record.settings;
     let current = &settings.engine_version;
-    let Some(version) = &asked.engine_version else {
+    let Some(version) = &requested.engine_version else {
         return Ok(None);
     };
     let engines = Engines::read(context).await?;
     let from = (current.as_str(), settings.reported_version());
-    let allow_major = asked.allow_major;
+    let allow_major = requested.allow_major;
     if upgrade::keeps_stand_in(&engines, &settings.engine, from, version, allow_major)? {
-        asked.version_asked = asked.engine_version.replace(current.clone());
+        requested.version_asked = requested.engine_version.replace(current.clone());
         return Ok(None);
     }
     let stands_for =
         Some(version.as_str()).filter(|v| !is_downgrade(settings.reported_version(), v));
-    asked.version_asked = version_asked(current, stands_for);
-    if asked.version_asked.is_some() {
-        asked.engine_version = Some(current.clone());
+    requested.version_asked = version_asked(current, stands_for);
+    if requested.version_asked.is_some() {
+        requested.engine_version = Some(current.clone());
         return Ok(None);
     }
     // An older MySQL may run in place of the version that users are told. Tools send that version again with each change.
-    let is_told = settings.version_asked.as_ref() == Some(version);
-    if is_told && !engines.mysql_of_series(current).any(|own| own == version) {
-        asked.version_asked.clone_from(&settings.version_asked);
-        asked.engine_version = Some(current.clone());
+    let is_reported = settings.version_asked.as_ref() == Some(version);
+    if is_reported && !engines.mysql_of_series(current).any(|own| own == version) {
+        requested.version_asked.clone_from(&settings.version_asked);
+        requested.engine_version = Some(current.clone());
         return Ok(None);
     }
 
     let target = upgrade::target(&engines, &settings.engine, from, version, allow_major)?;
-    asked.engine_version = Some(target.version.clone());
+    requested.engine_version = Some(target.version.clone());
     if major_of(&target.version) == major_of(current) {
         return Ok(None);
     }
-    let multi_az = asked.multi_az.unwrap_or(settings.multi_az);
+    let multi_az = requested.multi_az.unwrap_or(settings.multi_az);
     let read = (fleet, &engines);
     let group = upgrade::check_major(context, read, stored, &target.version, multi_az).await?;
-    asked.version_asked = target.told;
-    asked.next_group = Some(group);
-    asked.parameter_group = None;
+    requested.version_asked = target.reported;
+    requested.next_group = Some(group);
+    requested.parameter_group = None;
     Ok(Some(target.version))
 }

@@ -120,7 +120,7 @@ impl ModifyRequest {
             *waiting = settings
                 .member(name)
                 .pop()
-                .filter(|asked| !self.apply_immediately && !in_force.contains(asked));
+                .filter(|requested| !self.apply_immediately && !in_force.contains(requested));
             if waiting.is_some() {
                 settings.set_member(name, &in_force);
             }
@@ -140,19 +140,19 @@ impl ModifyRequest {
             return Ok(());
         }
         let now = settings.allocated_storage_gib;
-        let asked = self.allocated_storage_gib;
-        let asked = asked.map(|size| grown(now, size)).transpose()?;
-        let asked_kind = self.storage_type.as_ref();
+        let requested = self.allocated_storage_gib;
+        let requested = requested.map(|size| grown(now, size)).transpose()?;
+        let requested_kind = self.storage_type.as_ref();
         let planned_kind = pending
             .storage_type
             .as_ref()
             .unwrap_or(&settings.storage_type);
-        let kind = asked_kind.unwrap_or(planned_kind);
+        let kind = requested_kind.unwrap_or(planned_kind);
         let kept_iops = pending
             .iops
             .filter(|_| kind == planned_kind)
             .or(settings.iops.filter(|_| *kind == settings.storage_type));
-        let planned = asked.or(pending.allocated_storage_gib).unwrap_or(now);
+        let planned = requested.or(pending.allocated_storage_gib).unwrap_or(now);
         check_threshold(planned, self.max_allocated_storage_gib)?;
         let storage = Storage {
             kind: StorageType::parse(kind)?,
@@ -209,26 +209,26 @@ impl ModifyRequest {
     }
 }
 
-fn set<T: Clone>(setting: &mut T, asked: Option<&T>) {
-    if let Some(asked) = asked {
-        setting.clone_from(asked);
+fn set<T: Clone>(setting: &mut T, requested: Option<&T>) {
+    if let Some(requested) = requested {
+        setting.clone_from(requested);
     }
 }
 
 /// Makes a change pending. Requesting the current value cancels a pending change.
-fn wait<T: Clone + PartialEq>(pending: &mut Option<T>, asked: Option<&T>, in_force: &T) {
-    if let Some(asked) = asked {
-        *pending = Some(asked.clone()).filter(|asked| asked != in_force);
+fn wait<T: Clone + PartialEq>(pending: &mut Option<T>, requested: Option<&T>, in_force: &T) {
+    if let Some(requested) = requested {
+        *pending = Some(requested.clone()).filter(|requested| requested != in_force);
     }
 }
 
 /// The storage size after a requested increase from `now`. As at AWS, an increase below 10% is rounded up.
-fn grown(now: u32, asked: u32) -> Result<u32> {
-    if asked < now {
+fn grown(now: u32, requested: u32) -> Result<u32> {
+    if requested < now {
         return refused(format!(
-            "Requested storage size of {asked} GiB is smaller than the allocated {now} GiB: storage cannot be reduced."
+            "Requested storage size of {requested} GiB is smaller than the allocated {now} GiB: storage cannot be reduced."
         ));
     }
-    let least = if asked == now { 0 } else { growth_min(now) };
-    Ok(asked.max(now.saturating_add(least)))
+    let least = if requested == now { 0 } else { growth_min(now) };
+    Ok(requested.max(now.saturating_add(least)))
 }

@@ -180,7 +180,7 @@ pub(crate) async fn derived_settings(context: &Context<'_>, source: &Settings) -
         settings.parameter_group = parameter_group_for(context, name, engine, version).await?;
     }
     let before = source.option_group.as_ref();
-    settings.option_group = option_group::asked(context, engine, version, before).await?;
+    settings.option_group = option_group::requested(context, engine, version, before).await?;
     let group_name = params.text_or("DBSubnetGroupName", &settings.subnet_group);
     let (subnet_group, group, _) = subnet_group::find(context, group_name).await?;
     settings.subnet_group = subnet_group;
@@ -194,11 +194,11 @@ pub(crate) async fn derived_settings(context: &Context<'_>, source: &Settings) -
 
 fn override_storage(context: &Context<'_>, settings: &mut Settings) -> Result<()> {
     let params = &context.params;
-    let asked = params.text("StorageType");
+    let requested = params.text("StorageType");
     let iops = check::iops(params)?;
-    let kept_iops = settings.iops.filter(|_| asked.is_none());
+    let kept_iops = settings.iops.filter(|_| requested.is_none());
     let storage = Storage {
-        kind: StorageType::parse(asked.unwrap_or(&settings.storage_type))?,
+        kind: StorageType::parse(requested.unwrap_or(&settings.storage_type))?,
         size_gib: check::amount(params, "AllocatedStorage")?
             .unwrap_or(settings.allocated_storage_gib),
         iops: iops.or(kept_iops),

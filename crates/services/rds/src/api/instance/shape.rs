@@ -219,7 +219,7 @@ fn pending_values(instance: &Instance) -> Element {
     let upgrade = instance.upgrade.as_ref();
     let version = pending.version_asked.as_ref();
     let version = version.or(pending.engine_version.as_ref());
-    let version = version.or(upgrade.and_then(|it| it.told.as_ref().or(Some(&it.to))));
+    let version = version.or(upgrade.and_then(|it| it.reported.as_ref().or(Some(&it.to))));
     let password = pending.master_verifier.as_ref().map(|_| "****");
     Element::new("PendingModifiedValues")
         .with_all(INSTANCES.pending_fields(pending))

@@ -143,9 +143,9 @@ impl Storage {
 }
 
 /// Checks a `MaxAllocatedStorage` that is asked for: a tenth above the size, or the size itself, which turns growth off.
-pub(crate) fn check_threshold(size_gib: u32, asked: Option<u32>) -> Result<()> {
+pub(crate) fn check_threshold(size_gib: u32, requested: Option<u32>) -> Result<()> {
     let least = size_gib.saturating_add(growth_min(size_gib));
-    match asked {
+    match requested {
         Some(most) if most != size_gib && most < least => refused(format!(
             "Invalid max storage size: {most}. It must be {least} GiB or more."
         )),
@@ -155,9 +155,9 @@ pub(crate) fn check_threshold(size_gib: u32, asked: Option<u32>) -> Result<()> {
 
 /// `StorageThroughput` as it was asked for. Only gp3 has one.
 pub(crate) fn throughput_mibps(settings: &Settings) -> u32 {
-    let asked = settings.member("StorageThroughput").concat().parse().ok();
+    let requested = settings.member("StorageThroughput").concat().parse().ok();
     match StorageType::parse(&settings.storage_type) {
-        Ok(StorageType::Gp3) => asked
+        Ok(StorageType::Gp3) => requested
             .filter(|mibps| *mibps > 0)
             .unwrap_or(GP3_THROUGHPUT_MIBPS),
         _ => 0,
@@ -202,13 +202,17 @@ mod tests {
         let kept = checked(StorageType::Gp2, 50, None, Some(50)).unwrap();
         assert_eq!(kept.size_max_gib, None);
         assert!(checked(StorageType::Gp2, 50, None, Some(40)).is_err());
-        for (asked, is_valid) in [
+        for (requested, is_valid) in [
             (None, true),
             (Some(50), true),
             (Some(54), false),
             (Some(55), true),
         ] {
-            assert_eq!(check_threshold(50, asked).is_ok(), is_valid, "{asked:?}");
+            assert_eq!(
+                check_threshold(50, requested).is_ok(),
+                is_valid,
+                "{requested:?}"
+            );
         }
     }
 }

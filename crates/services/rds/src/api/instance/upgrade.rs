@@ -9,8 +9,8 @@ use crate::api::{Context, RdsError, Result, refused};
 use crate::decide::upgrade::{default_group, replicas_behind};
 use crate::model::{Host, Instance};
 use crate::offerings::{
-    ApiEngine, Program, is_major_upgrade, is_minor_upgrade, is_of_other_format, major_asked,
-    major_of, matches_version, program_version, version_key,
+    ApiEngine, Program, is_major_upgrade, is_minor_upgrade, is_of_other_format, major_of,
+    matches_version, program_version, requested_major, version_key,
 };
 
 const NEEDS_FLAG: &str =
@@ -21,24 +21,24 @@ pub(crate) struct Target {
     /// The target version, which some host has installed.
     pub(crate) version: String,
     /// The version that the API reports instead of the installed target version, if they differ.
-    pub(crate) told: Option<String>,
+    pub(crate) reported: Option<String>,
 }
 
 /// Resolves an upgrade's target: an installed version newer than the present one, with the version to report to users.
 pub(crate) fn target(
     engines: &Engines,
     engine_name: &str,
-    (current, current_told): (&str, &str),
-    asked: &str,
+    (current, current_reported): (&str, &str),
+    requested: &str,
     allow_major: bool,
 ) -> Result<Target> {
-    if asked == current || asked == major_of(current) {
+    if requested == current || requested == major_of(current) {
         return Ok(Target {
             version: current.to_owned(),
-            told: None,
+            reported: None,
         });
     }
-    let is_major = is_of_other_format(engine_name, current, asked);
+    let is_major = is_of_other_format(engine_name, current, requested);
     if is_major && !allow_major {
         return refused(NEEDS_FLAG);
     }
@@ -50,11 +50,11 @@ pub(crate) fn target(
     };
     // Only a major upgrade may resolve to a substitute for the requested version. A minor upgrade needs exactly that version on
     // some host.
-    let is_match = |version: &&str| is_major && matches_version(version, asked);
-    let found = present().find(|version| *version == asked);
+    let is_match = |version: &&str| is_major && matches_version(version, requested);
+    let found = present().find(|version| *version == requested);
     let found = found
         .or_else(|| present().find(is_match))
-        .or_else(|| engines.substitute(engine?, asked).filter(|_| is_major));
+        .or_else(|| engines.substitute(engine?, requested).filter(|_| is_major));
     let fits = |version: &&str| {
         if is_major {
             is_major_upgrade(engine_name, current, version)
@@ -64,12 +64,13 @@ pub(crate) fn target(
     };
     let version = found.filter(fits).ok_or_else(|| {
         RdsError::InvalidCombination(format!(
-            "Cannot find upgrade target from {current_told} with requested version {asked}."
+            "Cannot find upgrade target from {current_reported} with requested version {requested}."
         ))
     })?;
     Ok(Target {
         version: version.to_owned(),
-        told: engine.and_then(|engine| engines.told(engine, version, Some(asked))),
+        reported: engine
+            .and_then(|engine| engines.reported_version(engine, version, Some(requested))),
     })
 }
 
@@ -78,28 +79,29 @@ pub(crate) fn target(
 pub(crate) fn keeps_stand_in(
     engines: &Engines,
     engine: &str,
-    (current, told): (&str, &str),
-    asked: &str,
+    (current, reported): (&str, &str),
+    requested: &str,
     allow_major: bool,
 ) -> Result<bool> {
     let Some(engine) = ApiEngine::find(engine) else {
         return Ok(false);
     };
     let stays = engines
-        .substitute(engine, asked)
+        .substitute(engine, requested)
         .is_some_and(|it| major_of(it) == major_of(current));
-    let ends = engines.substitute(engine, told).is_some() && matches_version(current, asked);
+    let ends =
+        engines.substitute(engine, reported).is_some() && matches_version(current, requested);
     if !stays && !ends {
         return Ok(false);
     }
-    let from = version_key(told);
-    let to = version_key(asked);
+    let from = version_key(reported);
+    let to = version_key(requested);
     if to < from && !from.starts_with(&to) {
         return refused(format!(
-            "Cannot find upgrade target from {told} with requested version {asked}."
+            "Cannot find upgrade target from {reported} with requested version {requested}."
         ));
     }
-    if major_asked(engine, told) != major_asked(engine, asked) && !allow_major {
+    if requested_major(engine, reported) != requested_major(engine, requested) && !allow_major {
         return refused(NEEDS_FLAG);
     }
     Ok(stays)

@@ -85,10 +85,10 @@ pub(crate) async fn create<G: GroupKind>(context: &Context<'_>) -> Reply {
 }
 
 async fn insert<G: GroupKind>(context: &Context<'_>, name: String, group: ParameterGroup) -> Reply {
-    let shown = element::<G>(context, &name, &group.family, &group.description);
+    let view = element::<G>(context, &name, &group.family, &group.description);
     let taken = RdsError::ParameterGroupAlreadyExists;
     context.insert(&name, &G::new(group), taken).await?;
-    Ok(vec![shown])
+    Ok(vec![view])
 }
 
 /// `CopyDBParameterGroup` and `CopyDBClusterParameterGroup`.

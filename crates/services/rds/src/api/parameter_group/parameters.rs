@@ -48,7 +48,7 @@ pub(crate) async fn describe_parameters<G: GroupKind>(context: &Context<'_>) -> 
     let specs = FamilySpecs::read(context, &group.family).await?;
     let mut parameters = in_group(&specs, settings);
     parameters.retain(|parameter| {
-        source.is_none_or(|asked| asked == parameter.source)
+        source.is_none_or(|requested| requested == parameter.source)
             && filters.pass(|_, value| value.eq_ignore_ascii_case(parameter.name))
     });
     let page = page.cut(parameters, |parameter| parameter.name.to_owned());

@@ -101,22 +101,22 @@ impl FamilySpecs {
     fn without_missing_libraries(&self, value: &str) -> Option<Ignored> {
         let mut loaded = Vec::new();
         let mut reasons = Vec::new();
-        for asked in value
+        for requested in value
             .split(',')
             .map(str::trim)
-            .filter(|asked| !asked.is_empty())
+            .filter(|requested| !requested.is_empty())
         {
             let offered = PRELOAD_LIBRARIES
                 .iter()
-                .find(|library| library.name.eq_ignore_ascii_case(asked));
+                .find(|library| library.name.eq_ignore_ascii_case(requested));
             match offered.map(|library| (library, self.missing_libraries.get(library.name))) {
                 Some((library, None)) => loaded.push(library.name),
                 Some((library, Some(zones))) => reasons.push(format!(
-                    "{asked} is not installed in {} (install the package {}, restart those zones, and set the parameter again)",
+                    "{requested} is not installed in {} (install the package {}, restart those zones, and set the parameter again)",
                     Vec::from_iter(zones.iter().map(ZoneName::as_str)).join(", "),
                     library.package(major_of(&self.version))
                 )),
-                None => reasons.push(format!("{asked} is not offered")),
+                None => reasons.push(format!("{requested} is not offered")),
             }
         }
         (!reasons.is_empty()).then(|| Ignored {

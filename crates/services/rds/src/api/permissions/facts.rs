@@ -55,7 +55,7 @@ impl Facts {
 
     /// The IAM condition keys that the request implies. Engine, name and encryption come from the resource or its source, if one
     /// exists.
-    pub(super) fn asked(context: &Context<'_>, known: Option<Facts>) -> Result<Facts> {
+    pub(super) fn requested(context: &Context<'_>, known: Option<Facts>) -> Result<Facts> {
         let action = context.request.action;
         let params = &context.params;
         let text = |member| params.text(member).map(str::to_owned);

@@ -423,7 +423,7 @@ impl Gathered<'_> {
     fn finish(mut self) -> Result<Vec<Need>> {
         let params = &self.context.params;
         if !rules::settings(self.action).is_empty() {
-            self.facts = Some(Facts::asked(self.context, self.facts)?);
+            self.facts = Some(Facts::requested(self.context, self.facts)?);
         }
         let endpoint_type = params
             .text(m::EndpointType)

@@ -90,14 +90,14 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 /// `DescribeDBProxyEndpoints`.
 pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let proxies = store::select(context).await?;
-    let asked = context.params.text(NAME);
+    let requested = context.params.text(NAME);
     let all = proxies
         .iter()
         .flat_map(|proxy| proxy.record.endpoints.keys().map(move |name| (proxy, name)));
-    let found = Vec::from_iter(
-        all.filter(|(_, name)| asked.is_none_or(|asked| asked.eq_ignore_ascii_case(name))),
-    );
-    if let Some(name) = asked.filter(|_| found.is_empty()) {
+    let found = Vec::from_iter(all.filter(|(_, name)| {
+        requested.is_none_or(|requested| requested.eq_ignore_ascii_case(name))
+    }));
+    if let Some(name) = requested.filter(|_| found.is_empty()) {
         return Err(RdsError::ProxyEndpointNotFound(name.to_owned()));
     }
     let page = PageRequest::read(&context.params)?

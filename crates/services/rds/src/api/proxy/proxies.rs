@@ -19,10 +19,10 @@ pub(crate) const SECRETS_MAX: usize = 200;
 pub(crate) async fn create(context: &Context<'_>) -> Reply {
     let params = &context.params;
     let name = identifier::new_id(params, "DBProxyName")?;
-    let asked = params.required("EngineFamily")?;
+    let requested = params.required("EngineFamily")?;
     let Some(family) = [EngineFamily::Mysql, EngineFamily::Postgresql]
         .into_iter()
-        .find(|it| it.as_str() == asked)
+        .find(|it| it.as_str() == requested)
     else {
         return invalid("EngineFamily must be MYSQL or POSTGRESQL.");
     };

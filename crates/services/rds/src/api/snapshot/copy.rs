@@ -35,7 +35,8 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
         let engine = &settings.engine;
         let version = &settings.engine_version;
         settings.option_group =
-            option_group::asked(context, engine, version, settings.option_group.as_ref()).await?;
+            option_group::requested(context, engine, version, settings.option_group.as_ref())
+                .await?;
         let snapshot = Snapshot {
             settings,
             resource_id: crate::model::resource_id("dbsnapshot"),

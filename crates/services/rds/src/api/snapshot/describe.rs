@@ -27,11 +27,11 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let instance_id = |name: &str| id_of_kind(context, "db:", name);
     let of_instance = params.text("DBInstanceIdentifier").map(instance_id);
     let resource_id = params.text("DbiResourceId");
-    let mut shown: Vec<Stored<Snapshot>> = match params.text("DBSnapshotIdentifier") {
+    let mut listed: Vec<Stored<Snapshot>> = match params.text("DBSnapshotIdentifier") {
         Some(name) => vec![read::find(context, name).await?],
         None => context.list().await?,
     };
-    shown.retain(|Stored { id, record, .. }| {
+    listed.retain(|Stored { id, record, .. }| {
         record.replica.is_none()
             && cluster_named(id).is_none()
             && kind.is_none_or(|kind| kind == record.kind())
@@ -45,7 +45,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
                 _ => value == record.kind(),
             })
     });
-    let page = page.cut(shown, |snapshot| snapshot.id.clone());
+    let page = page.cut(listed, |snapshot| snapshot.id.clone());
     Ok(page.into_result("DBSnapshots", |snapshot| {
         shape::snapshot(context, &snapshot.id, &snapshot.record)
     }))

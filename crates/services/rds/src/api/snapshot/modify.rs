@@ -10,7 +10,7 @@ use crate::offerings::is_minor_upgrade;
 /// `ModifyDBSnapshot`.
 pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     let name = context.params.required("DBSnapshotIdentifier")?;
-    let asked = context.params.text("EngineVersion");
+    let requested = context.params.text("EngineVersion");
     retry(|| async {
         let stored = read::find(context, name).await?;
         read::require_available(&stored)?;
@@ -25,16 +25,16 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
             settings.engine_version.as_str(),
             settings.reported_version(),
         );
-        match later_version(context, &settings.engine, from, asked).await? {
+        match later_version(context, &settings.engine, from, requested).await? {
             Some(later) if is_minor_upgrade(from.0, &later.version) => {
                 (
                     settings.engine_version,
                     settings.version_asked,
                     snapshot.upgraded_to,
-                ) = (later.version, later.told, None);
+                ) = (later.version, later.reported, None);
             }
-            Some(later) => snapshot.upgraded_to = Some(later.told.unwrap_or(later.version)),
-            None if asked.is_some() => snapshot.upgraded_to = None,
+            Some(later) => snapshot.upgraded_to = Some(later.reported.unwrap_or(later.version)),
+            None if requested.is_some() => snapshot.upgraded_to = None,
             None => {}
         }
         context

@@ -11,7 +11,7 @@ use crate::model::{Instance, InstanceBackup, Snapshot};
 pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
     const NAME: &str = "TargetDBInstanceIdentifier";
     let params = &context.params;
-    let to = restore_time::asked(params, "RestoreTime")?;
+    let to = restore_time::requested(params, "RestoreTime")?;
     let id = context.record_id(identifier::new_id(params, NAME)?);
     let tags = context.tags()?;
     let (source, restore) = backup::source(context, to).await?;

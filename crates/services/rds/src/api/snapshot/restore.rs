@@ -55,18 +55,18 @@ async fn upgraded_settings(
     snapshot: &Snapshot,
 ) -> Result<(Settings, Option<MajorUpgrade>)> {
     let source = &snapshot.settings;
-    let asked = context
+    let requested = context
         .params
         .text("EngineVersion")
         .or(snapshot.upgraded_to.as_deref());
     let from = (source.engine_version.as_str(), source.reported_version());
-    let Some(later) = later_version(context, &source.engine, from, asked).await? else {
+    let Some(later) = later_version(context, &source.engine, from, requested).await? else {
         return Ok((settings(context, source).await?, None));
     };
     let is_minor = is_minor_upgrade(from.0, &later.version);
     let later = Settings {
         engine_version: later.version,
-        version_asked: later.told,
+        version_asked: later.reported,
         option_group: source.option_group.clone().filter(|_| is_minor),
         ..source.clone()
     };
@@ -95,12 +95,11 @@ pub(super) async fn settings(context: &Context<'_>, source: &Settings) -> Result
     }
     // Only a restore of a Multi-AZ DB cluster takes an `EngineVersion`.
     let current = &source.engine_version;
-    if let Some(asked) = params
-        .text("EngineVersion")
-        .filter(|asked| !matches_version(current, asked) && *asked != source.reported_version())
-    {
+    if let Some(requested) = params.text("EngineVersion").filter(|requested| {
+        !matches_version(current, requested) && *requested != source.reported_version()
+    }) {
         return refused(format!(
-            "Cannot find upgrade target from {current} with requested version {asked}."
+            "Cannot find upgrade target from {current} with requested version {requested}."
         ));
     }
     let mut settings = derived_settings(context, source).await?;

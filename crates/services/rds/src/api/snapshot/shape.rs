@@ -65,7 +65,7 @@ pub(crate) fn snapshot_fields(
         version_asked,
         ..snapshot.settings.clone()
     };
-    let is_whole = matches!(
+    let is_complete = matches!(
         snapshot.status,
         SnapshotStatus::Available | SnapshotStatus::Deleting
     );
@@ -73,7 +73,7 @@ pub(crate) fn snapshot_fields(
     let own = [
         Element::text("SnapshotType", snapshot.kind()),
         Element::text("Status", status),
-        Element::text("PercentProgress", if is_whole { 100 } else { 0 }),
+        Element::text("PercentProgress", if is_complete { 100 } else { 0 }),
         Element::text("SnapshotCreateTime", snapshot.created_at),
         tag_list(&snapshot.tags),
     ];

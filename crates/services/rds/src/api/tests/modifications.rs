@@ -189,20 +189,23 @@ async fn modifications_that_cannot_be_are_refused() {
 #[tokio::test]
 async fn a_minor_version_stands_for_older_ones() {
     let world = World::with_versions(&["15.18", "15.17"]).await;
-    let told = async |action: &str| {
+    let reported = async |action: &str| {
         let answer = world.ok(action).await;
         answer.text("DBInstance/EngineVersion").unwrap().to_owned()
     };
     let runs = async || world.instance("one").await.settings.engine_version;
     assert_eq!(
-        told(&format!("{CREATE}one&EngineVersion=15.4")).await,
+        reported(&format!("{CREATE}one&EngineVersion=15.4")).await,
         "15.4"
     );
     assert_eq!(runs().await, "15.18");
     world.settle("one").await;
-    assert_eq!(told(&format!("{MODIFY}&EngineVersion=15.4")).await, "15.4");
     assert_eq!(
-        told(&format!("{MODIFY}&EngineVersion=15.10")).await,
+        reported(&format!("{MODIFY}&EngineVersion=15.4")).await,
+        "15.4"
+    );
+    assert_eq!(
+        reported(&format!("{MODIFY}&EngineVersion=15.10")).await,
         "15.10"
     );
     assert!(world.instance("one").await.pending.is_empty());
@@ -212,13 +215,13 @@ async fn a_minor_version_stands_for_older_ones() {
         "{back:?}"
     );
     assert_eq!(
-        told(&format!("{MODIFY}&EngineVersion=15.18")).await,
+        reported(&format!("{MODIFY}&EngineVersion=15.18")).await,
         "15.18"
     );
 
     // An installed version is used exactly, even if a newer one could substitute for it.
     let two = format!("{CREATE}two&EngineVersion=15.17");
-    assert_eq!(told(&two).await, "15.17");
+    assert_eq!(reported(&two).await, "15.17");
     assert_eq!(world.instance("two").await.settings.engine_version, "15.17");
     let newer = world
         .refused(&format!("{CREATE}three&EngineVersion=15.19"))
@@ -229,11 +232,11 @@ async fn a_minor_version_stands_for_older_ones() {
 #[tokio::test]
 async fn storage_grows_by_a_tenth_at_least() {
     let world = world().await;
-    for (asked, waits) in [(20, None), (21, Some(22)), (30, Some(30)), (20, None)] {
+    for (requested, waits) in [(20, None), (21, Some(22)), (30, Some(30)), (20, None)] {
         world
-            .ok(&format!("{MODIFY}&AllocatedStorage={asked}"))
+            .ok(&format!("{MODIFY}&AllocatedStorage={requested}"))
             .await;
         let pending = world.instance("one").await.pending;
-        assert_eq!(pending.allocated_storage_gib, waits, "{asked}");
+        assert_eq!(pending.allocated_storage_gib, waits, "{requested}");
     }
 }

@@ -8,11 +8,11 @@ const MODIFY: &str = "Action=ModifyDBInstance&DBInstanceIdentifier=one";
 #[tokio::test]
 async fn what_has_no_effect_is_recorded_shown_and_changed() {
     let world = World::new().await;
-    let asked = "&EnablePerformanceInsights=true&PerformanceInsightsRetentionPeriod=31&MonitoringInterval=60\
+    let query = "&EnablePerformanceInsights=true&PerformanceInsightsRetentionPeriod=31&MonitoringInterval=60\
                  &MonitoringRoleArn=arn:aws:iam::1:role/m&EnableCloudwatchLogsExports.member.1=upgrade\
                  &EnableCloudwatchLogsExports.member.2=postgresql&StorageEncrypted=true&KmsKeyId=1234\
                  &CACertificateIdentifier=rds-ca-rsa2048-g1";
-    world.available("one", asked).await;
+    world.available("one", query).await;
     let answer = world.ok(SHOW).await;
     for (name, value) in [
         ("PerformanceInsightsEnabled", "true"),
@@ -73,7 +73,7 @@ async fn what_waits_at_aws_waits_although_it_has_no_effect() {
 #[tokio::test]
 async fn values_that_aws_refuses_are_refused() {
     let world = World::new().await;
-    for (asked, code) in [
+    for (requested, code) in [
         ("MonitoringInterval=7", "InvalidParameterValue"),
         ("MonitoringInterval=60", "InvalidParameterCombination"),
         (
@@ -86,8 +86,8 @@ async fn values_that_aws_refuses_are_refused() {
         ),
         ("DatabaseInsightsMode=some", "InvalidParameterValue"),
     ] {
-        let (_, found, message) = world.refused(&format!("{CREATE}x&{asked}")).await;
-        assert_eq!(found, code, "{asked}: {message}");
+        let (_, found, message) = world.refused(&format!("{CREATE}x&{requested}")).await;
+        assert_eq!(found, code, "{requested}: {message}");
     }
 }
 

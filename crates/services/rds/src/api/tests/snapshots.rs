@@ -35,7 +35,7 @@ impl World {
         world
     }
 
-    async fn snapshots_shown(&self, query: &str) -> String {
+    async fn described_snapshots(&self, query: &str) -> String {
         let answer = self.ok(&format!("Action=DescribeDBSnapshots{query}")).await;
         answer
             .texts("DBSnapshots/DBSnapshot/DBSnapshotIdentifier")
@@ -122,14 +122,17 @@ async fn copies_outlive_their_source_and_automated_ones_are_nobodys_to_delete() 
     let txn = Txn::new().insert("rds:one-2026-12-22-04-05", &daily);
     world.catalog.commit(txn).await.unwrap();
     assert_eq!(
-        world.snapshots_shown("").await,
+        world.described_snapshots("").await,
         "again rds:one-2026-12-22-04-05 snap"
     );
     assert_eq!(
-        world.snapshots_shown("&SnapshotType=manual").await,
+        world.described_snapshots("&SnapshotType=manual").await,
         "again snap"
     );
-    assert_eq!(world.snapshots_shown("&DBInstanceIdentifier=two").await, "");
+    assert_eq!(
+        world.described_snapshots("&DBInstanceIdentifier=two").await,
+        ""
+    );
     let delete = "Action=DeleteDBSnapshot&DBSnapshotIdentifier=";
     let (_, _, why) = world
         .refused(&format!("{delete}rds:one-2026-12-22-04-05"))

@@ -5,19 +5,19 @@ use quorate_control::Txn;
 use super::world::{CREATE, World};
 use crate::model::Host;
 
-const TOLD: &str = "IAMDatabaseAuthenticationEnabled";
+const FIELD: &str = "IAMDatabaseAuthenticationEnabled";
 const SWITCH: &str = "EnableIAMDatabaseAuthentication";
 
 #[tokio::test]
 async fn an_instance_is_made_with_it_and_a_change_waits() {
     let world = World::new().await;
     let made = world.ok(&format!("{CREATE}two&{SWITCH}=true")).await;
-    assert_eq!(made.text(TOLD), Some("true"));
+    assert_eq!(made.text(FIELD), Some("true"));
     world.available("one", "").await;
     let modify = "Action=ModifyDBInstance&DBInstanceIdentifier=one";
     let waits = world.ok(&format!("{modify}&{SWITCH}=true")).await;
-    assert_eq!(waits.text(TOLD), Some("false"));
-    let pending = format!("PendingModifiedValues/{TOLD}");
+    assert_eq!(waits.text(FIELD), Some("false"));
+    let pending = format!("PendingModifiedValues/{FIELD}");
     assert_eq!(waits.text(&pending), Some("true"));
     let taken_back = world.ok(&format!("{modify}&{SWITCH}=false")).await;
     assert_eq!(taken_back.text(&pending), None);
@@ -29,10 +29,11 @@ async fn a_host_that_cannot_check_tokens_is_named() {
     let orderable = "Action=DescribeOrderableDBInstanceOptions&Engine=postgres&EngineVersion=15.18\
                      &DBInstanceClass=db.t3.micro";
     let supports = async || {
-        let told = world.ok(orderable).await;
-        let told = told.texts("OrderableDBInstanceOption/SupportsIAMDatabaseAuthentication");
-        assert!(!told.is_empty());
-        told.iter().all(|supports| *supports == "true")
+        let reported = world.ok(orderable).await;
+        let reported =
+            reported.texts("OrderableDBInstanceOption/SupportsIAMDatabaseAuthentication");
+        assert!(!reported.is_empty());
+        reported.iter().all(|supports| *supports == "true")
     };
     assert!(supports().await);
     let node = "us-east-1b-1";

@@ -13,12 +13,12 @@ async fn later_major_versions_are_targets_of_upgrades() {
     let answer = world.ok(describe).await;
     let answer = &answer.all("DBEngineVersion")[0];
     let targets = answer.all("ValidUpgradeTarget/UpgradeTarget");
-    let told = targets.iter().map(|target| {
+    let reported = targets.iter().map(|target| {
         let text = |name| target.text(name).unwrap();
         (text("EngineVersion"), text("IsMajorVersionUpgrade"))
     });
     assert_eq!(
-        told.collect::<Vec<_>>(),
+        reported.collect::<Vec<_>>(),
         [("15.18", "false"), ("16.9", "true")]
     );
 }
@@ -27,10 +27,12 @@ async fn later_major_versions_are_targets_of_upgrades() {
 async fn a_major_version_waits_with_the_parameter_group_that_it_needs() {
     let world = World::new().await;
     world.available("one", "&EngineVersion=15.18").await;
-    for (asked, shown) in [("16", "16.9"), ("16.4", "16.4"), ("16.9", "16.9")] {
-        let answer = world.ok(&format!("{MODIFY}&EngineVersion={asked}")).await;
+    for (requested, view) in [("16", "16.9"), ("16.4", "16.4"), ("16.9", "16.9")] {
+        let answer = world
+            .ok(&format!("{MODIFY}&EngineVersion={requested}"))
+            .await;
         let pending = answer.text("PendingModifiedValues/EngineVersion");
-        assert_eq!(pending, Some(shown), "{asked}");
+        assert_eq!(pending, Some(view), "{requested}");
         let instance = world.instance("one").await;
         assert_eq!(instance.settings.parameter_group, "default.postgres15");
         let pending = instance.pending;

@@ -170,7 +170,7 @@ impl Cluster {
         let mut cluster = self.clone();
         if let Some(upgrade) = cluster.upgrades.present.take_if(|it| it.is_of_restore) {
             cluster.settings.engine_version = upgrade.major.to;
-            cluster.settings.version_asked = upgrade.major.told;
+            cluster.settings.version_asked = upgrade.major.reported;
         }
         cluster
     }

@@ -26,7 +26,7 @@ impl DurableMachine for Marked {
         Ok(self.0.lock().unwrap().clone())
     }
 
-    fn is_whole(&self) -> bool {
+    fn is_complete(&self) -> bool {
         true
     }
 
@@ -149,7 +149,7 @@ impl StoreBuilder<Types, Flushing, Applied, Disk> for Builder {
             machine: Arc::new(Marked::default()),
             log: log.clone(),
             mark: Mark::default(),
-            told: Arc::new(watch::Sender::new(None)),
+            notifier: Arc::new(watch::Sender::new(None)),
             poison: disk.poison.clone(),
             pace: Arc::new(FlushPace::new(u64::MAX, u64::MAX, Arc::default())),
             follower_delay: std::time::Duration::ZERO,

@@ -16,7 +16,7 @@ use quorate_rds::clusters::model::{
 use quorate_rds::clusters::records;
 use quorate_rds::model::{Desired, Status};
 
-use super::super::region::{REPLACE_AFTER_MS, Region, asked, desire, node};
+use super::super::region::{REPLACE_AFTER_MS, Region, desire, new_cluster, node};
 use super::agent::{Agent, address_of};
 use super::storage::{Breach, Broken, Storage};
 use crate::decide::member::{EngineFacts, MountFacts};
@@ -41,7 +41,7 @@ struct Simulation {
 
 pub(super) async fn run_seed(seed: u64, broken: Option<Broken>) -> Result<Storage, Breach> {
     let mut chance = ChaCha8Rng::seed_from_u64(seed);
-    let mut cluster = asked(chance.random_range(1..=3));
+    let mut cluster = new_cluster(chance.random_range(1..=3));
     if chance.random() {
         cluster.settings.scaling = Some(Scaling {
             min: Capacity(0),
@@ -226,9 +226,9 @@ impl Simulation {
                     ClusterStatus::Stopping,
                     Status::Stopping,
                 ),
-                (ClusterStatus::Available, None, _) => {
-                    cluster.members.extend(asked(3).members.remove_entry(&id))
-                }
+                (ClusterStatus::Available, None, _) => cluster
+                    .members
+                    .extend(new_cluster(3).members.remove_entry(&id)),
                 (ClusterStatus::Available, Some(member), 1) => {
                     (member.desired, member.status) = (MemberDesired::Deleted, Status::Deleting)
                 }
@@ -253,7 +253,7 @@ impl Simulation {
         let is_as_wanted = |agent: &Agent| {
             (agent.engine != EngineFacts::Down) == (runs && agent.is_placed_in(&cluster))
         };
-        let is_shown = match cluster.status {
+        let is_visible = match cluster.status {
             ClusterStatus::Stopped => true,
             ClusterStatus::Available => cluster.members.values().all(|member| {
                 cluster.runs(member)
@@ -263,6 +263,6 @@ impl Simulation {
             }),
             _ => false,
         };
-        is_shown && self.agents.iter().all(is_as_wanted)
+        is_visible && self.agents.iter().all(is_as_wanted)
     }
 }

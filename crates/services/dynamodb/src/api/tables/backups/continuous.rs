@@ -65,9 +65,9 @@ pub(in crate::api::tables) async fn update(
     body: &Body<'_>,
 ) -> Result<Value, ApiError> {
     const NAME: &str = "PointInTimeRecoverySpecification";
-    let asked = body.fields().structure(NAME, NAME)?.unwrap_or_default();
-    let enabled = asked.boolean("PointInTimeRecoveryEnabled")?;
-    let days = asked.count("RecoveryPeriodInDays", DAYS_MAX as usize);
+    let requested = body.fields().structure(NAME, NAME)?.unwrap_or_default();
+    let enabled = requested.boolean("PointInTimeRecoveryEnabled")?;
+    let days = requested.count("RecoveryPeriodInDays", DAYS_MAX as usize);
     let name = named_table(context, body)?;
     check(NAME, |violations, at| {
         violations.required(&at.member("PointInTimeRecoveryEnabled"), enabled.as_ref())
@@ -151,11 +151,11 @@ impl Recoverable {
     /// The requested point in time, or else the present. One outside the PITR window is refused with `code`.
     pub(super) fn point_in_time(
         &self,
-        asked: Option<UnixMillis>,
+        requested: Option<UnixMillis>,
         code: &'static str,
     ) -> Result<BackupPoint, ApiError> {
         let (earliest, _) = self.backup.record.window(UnixMillis::now());
-        let point_in_time = asked.unwrap_or(self.present);
+        let point_in_time = requested.unwrap_or(self.present);
         // Some SDKs truncate timestamps to whole seconds, including the earliest restorable time that we reported.
         if point_in_time.0 < earliest.0 - earliest.0 % 1_000 || point_in_time > self.present {
             let why = format!(

@@ -25,7 +25,7 @@ pub(in crate::api::tables) async fn export(
     body: &Bytes,
 ) -> Result<Value, ApiError> {
     let name = required("TableArn", fields.table(context, "TableArn")?)?;
-    let asked = TransferRequest::read(body, fields, fields, "S3Prefix")?;
+    let request = TransferRequest::read(body, fields, fields, "S3Prefix")?;
     let encoding = match fields.choice("ExportFormat", &["DYNAMODB_JSON", "ION"])? {
         Some("ION") => Encoding::Ion,
         _ => Encoding::Json,
@@ -37,7 +37,7 @@ pub(in crate::api::tables) async fn export(
     let (increment, point_in_time) = read_times(fields)?;
     fields.all_known()?;
     let begun = retry(|| async {
-        if let Some(earlier) = asked.repeated(context, &EXPORTS).await? {
+        if let Some(earlier) = request.repeated(context, &EXPORTS).await? {
             return Ok(earlier);
         }
         let source = Recoverable::find(context, name).await?;
@@ -59,7 +59,8 @@ pub(in crate::api::tables) async fn export(
             sse_key: sse_key.clone(),
         };
         let id = new_id();
-        let transfer = asked.transfer(context.table_arn(name), &source.table, Way::Export(export));
+        let transfer =
+            request.transfer(context.table_arn(name), &source.table, Way::Export(export));
         // Rewrite the backup's record unchanged. A concurrent deletion that found no restore or export reading the backup then gets
         // a write conflict.
         let txn = Txn::new().replace(&source.backup, &source.backup.record);
@@ -97,7 +98,7 @@ fn read_times(fields: &Fields<'_>) -> Result<(Option<Increment>, Option<UnixMill
 }
 
 /// The response fields that only exports have.
-pub(super) fn shown(
+pub(super) fn response_fields(
     id: &str,
     transfer: &Transfer,
     export: &Export,

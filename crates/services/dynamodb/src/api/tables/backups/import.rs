@@ -11,7 +11,7 @@ use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
 use crate::api::tables::backups::source::require_archive;
 use crate::api::tables::backups::transfer::{IMPORTS, TransferRequest, answer, new_id};
-use crate::api::tables::create::{asked_table, insert};
+use crate::api::tables::create::{insert, requested_table};
 use crate::api::tables::describe::{billing_mode, table_description};
 use crate::model::{Billing, BucketPlace, Filling, Import, TableRecord, Tally, Way};
 
@@ -24,14 +24,14 @@ pub(in crate::api::tables) async fn import(
     body: &Bytes,
 ) -> Result<Value, ApiError> {
     let part = |name| required(name, fields.structure(name, name)?);
-    let asked = TransferRequest::read(body, fields, &part("S3BucketSource")?, "S3KeyPrefix")?;
+    let request = TransferRequest::read(body, fields, &part("S3BucketSource")?, "S3KeyPrefix")?;
     let format = read_format(fields)?;
     let compression = match fields.choice("InputCompressionType", &["GZIP", "ZSTD", "NONE"])? {
         Some("GZIP") => Compression::Gzip,
         Some("ZSTD") => Compression::Zstd,
         _ => Compression::None,
     };
-    let (name, mut table) = asked_table(context, &part("TableCreationParameters")?)?;
+    let (name, mut table) = requested_table(context, &part("TableCreationParameters")?)?;
     fields.all_known()?;
     require_archive(context).await?;
     let id = new_id();
@@ -44,14 +44,14 @@ pub(in crate::api::tables) async fn import(
             scope: context.scope.cloned(),
             compression,
         };
-        asked.transfer(
+        request.transfer(
             context.table_arn(name),
             table,
             Way::Import(Box::new(import)),
         )
     };
     let begun = retry(|| async {
-        if let Some(earlier) = asked.repeated(context, &IMPORTS).await? {
+        if let Some(earlier) = request.repeated(context, &IMPORTS).await? {
             return Ok(earlier);
         }
         let table = insert(context, name, table.clone(), |table| {
@@ -102,7 +102,7 @@ fn read_format(fields: &Fields<'_>) -> Result<Format, ApiError> {
 }
 
 /// The response fields that only imports have.
-pub(super) fn shown(
+pub(super) fn response_fields(
     context: &Context<'_>,
     place: &BucketPlace,
     import: &Import,

@@ -38,7 +38,7 @@ pub(in crate::api::tables) async fn create(
 }
 
 /// Whether the API lists this backup. Continuous backups and those being deleted are hidden.
-fn is_shown(backup: &Backup) -> bool {
+fn is_visible(backup: &Backup) -> bool {
     backup.state != BackupState::Deleting && !matches!(backup.kind, BackupKind::Continuous(_))
 }
 
@@ -46,7 +46,7 @@ pub(super) async fn find(context: &Context<'_>, arn: &str) -> Result<Stored<Back
     let (table, id) = below_table(context, arn, "backup")
         .ok_or_else(|| ApiError::validation("Invalid Backup ARN"))?;
     let found = context.catalog().read::<Backup>(id).await?;
-    let found = found.filter(|found| found.record.table_name == table && is_shown(&found.record));
+    let found = found.filter(|found| found.record.table_name == table && is_visible(&found.record));
     found.ok_or_else(|| {
         ApiError::dynamodb(
             "BackupNotFoundException",
@@ -109,20 +109,20 @@ pub(in crate::api::tables) async fn list(
     fields.all_known()?;
     let all = context.catalog().list::<Backup>().await?;
     let wanted = all.iter().map(|stored| &stored.record).filter(|backup| {
-        is_shown(backup)
+        is_visible(backup)
             && table.is_none_or(|table| table == backup.table_name)
             && from.is_none_or(|from| from <= backup.created_at())
             && to.is_none_or(|to| backup.created_at() < to)
     });
-    let shown = wanted.map(|backup| {
-        let mut shown = details(context, backup);
-        shown["TableName"] = json!(backup.table_name);
-        shown["TableId"] = json!(backup.table.table_id);
-        shown["TableArn"] = json!(context.table_arn(&backup.table_name));
-        (context.backup_arn(&backup.table_name, &backup.id()), shown)
+    let view = wanted.map(|backup| {
+        let mut view = details(context, backup);
+        view["TableName"] = json!(backup.table_name);
+        view["TableId"] = json!(backup.table.table_id);
+        view["TableArn"] = json!(context.table_arn(&backup.table_name));
+        (context.backup_arn(&backup.table_name, &backup.id()), view)
     });
     let (backups, last) = page(
-        shown.filter(|(_, shown)| kind == "ALL" || shown["BackupType"] == kind),
+        view.filter(|(_, view)| kind == "ALL" || view["BackupType"] == kind),
         after,
         limit,
     );

@@ -235,13 +235,14 @@ impl<'j> Target<'j> {
             |index| (&index.name, &index.keys),
         )?;
         for index in &mut record.global_indexes {
-            let asked = self
+            let requested = self
                 .global
                 .iter()
                 .flatten()
-                .find(|asked| asked.name == Some(&index.name));
-            let (provisioned, on_demand) =
-                asked.map_or((None, None), |asked| (asked.provisioned, asked.on_demand));
+                .find(|requested| requested.name == Some(&index.name));
+            let (provisioned, on_demand) = requested.map_or((None, None), |requested| {
+                (requested.provisioned, requested.on_demand)
+            });
             index.throughput = throughput(
                 Owner::Index(&index.name),
                 &index.throughput,
@@ -258,31 +259,31 @@ impl<'j> Target<'j> {
 /// Keeps only the indexes that the request names. A restore may leave indexes out, and cannot add any.
 fn keep_named<I>(
     indexes: &mut Vec<I>,
-    asked: Option<&[IndexRequest<'_>]>,
+    requested: Option<&[IndexRequest<'_>]>,
     parts: impl Fn(&I) -> (&String, &Vec<KeyElement>),
 ) -> Result<(), ApiError> {
-    let Some(asked) = asked else {
+    let Some(requested) = requested else {
         return Ok(());
     };
-    let is = |asked: &IndexRequest<'_>, index: &I| {
+    let is = |requested: &IndexRequest<'_>, index: &I| {
         let (name, keys) = parts(index);
-        asked.name == Some(name)
-            && asked
+        requested.name == Some(name)
+            && requested
                 .keys
                 .iter()
                 .flatten()
                 .map(KeyRequest::element)
                 .eq(keys.iter().cloned())
     };
-    if let Some(unknown) = asked
+    if let Some(unknown) = requested
         .iter()
-        .find(|asked| !indexes.iter().any(|index| is(asked, index)))
+        .find(|requested| !indexes.iter().any(|index| is(requested, index)))
     {
         let name = unknown.name.unwrap_or_default();
         return Err(ApiError::invalid(format_args!(
             "Index {name} does not match a secondary index of the source table"
         )));
     }
-    indexes.retain(|index| asked.iter().any(|asked| is(asked, index)));
+    indexes.retain(|index| requested.iter().any(|requested| is(requested, index)));
     Ok(())
 }

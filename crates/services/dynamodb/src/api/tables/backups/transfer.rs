@@ -15,7 +15,7 @@ use crate::api::tables::backups::{export, import};
 use crate::model::{BucketPlace, TableRecord, Transfer, Way};
 
 const PAGE_MAX: usize = 25;
-const TOKEN_LIFE_MS: u64 = 8 * 3_600_000;
+const TOKEN_TTL_MS: u64 = 8 * 3_600_000;
 /// The length limit of prefixes, tokens and similar strings.
 pub(super) const TEXT_CHARS_MAX: usize = 1_024;
 
@@ -93,7 +93,7 @@ impl Words {
         let all = all.iter().map(|one| {
             (
                 format!("{:0<112}", hex::encode(&one.id)),
-                shown(context, &one.id, &one.record),
+                response_fields(context, &one.id, &one.record),
             )
         });
         let (list, last) = page(all, after, limit);
@@ -148,8 +148,7 @@ impl TransferRequest {
             .into_iter()
             .find(|other| {
                 let tokens = self.token.as_ref().zip(other.record.token.as_ref());
-                let is_fresh =
-                    UnixMillis::now().millis_since(other.record.began_at) < TOKEN_LIFE_MS;
+                let is_fresh = UnixMillis::now().millis_since(other.record.began_at) < TOKEN_TTL_MS;
                 is_fresh
                     && words.are_of(&other.record)
                     && tokens.is_some_and(|(own, other)| own.0 == other.0)
@@ -189,35 +188,38 @@ pub(super) fn answer(context: &Context<'_>, id: &str, transfer: &Transfer) -> Va
     } else {
         "ImportTableDescription"
     };
-    json!({ member: shown(context, id, transfer) })
+    json!({ member: response_fields(context, id, transfer) })
 }
 
-fn shown(context: &Context<'_>, id: &str, transfer: &Transfer) -> Value {
+fn response_fields(context: &Context<'_>, id: &str, transfer: &Transfer) -> Value {
     let (ended_at, tally) = transfer
         .ended
         .as_ref()
         .map(|(at, tally)| (*at, tally))
         .unzip();
-    let (name, mut shown) = match &transfer.way {
-        Way::Export(way) => (EXPORTS.name, export::shown(id, transfer, way, tally)),
+    let (name, mut view) = match &transfer.way {
+        Way::Export(way) => (
+            EXPORTS.name,
+            export::response_fields(id, transfer, way, tally),
+        ),
         Way::Import(way) => (
             IMPORTS.name,
-            import::shown(context, &transfer.place, way, tally),
+            import::response_fields(context, &transfer.place, way, tally),
         ),
     };
     let (code, message) = tally.and_then(|tally| tally.failure.clone()).unzip();
-    shown[format!("{name}Arn")] = json!(transfer.arn(id));
-    shown[format!("{name}Status")] = json!(match (ended_at, &code) {
+    view[format!("{name}Arn")] = json!(transfer.arn(id));
+    view[format!("{name}Status")] = json!(match (ended_at, &code) {
         (None, _) => "IN_PROGRESS",
         (_, None) => "COMPLETED",
         _ => "FAILED",
     });
-    shown["TableArn"] = json!(transfer.table_arn);
-    shown["TableId"] = json!(transfer.table_id);
-    shown["ClientToken"] = json!(transfer.token.as_ref().map(|(token, _)| token));
-    shown["StartTime"] = seconds(transfer.began_at);
-    shown["EndTime"] = json!(ended_at.map(seconds));
-    shown["FailureCode"] = json!(code);
-    shown["FailureMessage"] = json!(message);
-    present(shown)
+    view["TableArn"] = json!(transfer.table_arn);
+    view["TableId"] = json!(transfer.table_id);
+    view["ClientToken"] = json!(transfer.token.as_ref().map(|(token, _)| token));
+    view["StartTime"] = seconds(transfer.began_at);
+    view["EndTime"] = json!(ended_at.map(seconds));
+    view["FailureCode"] = json!(code);
+    view["FailureMessage"] = json!(message);
+    present(view)
 }

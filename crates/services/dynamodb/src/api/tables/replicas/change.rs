@@ -2,7 +2,7 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{LinkError, Txn, retry};
-use quorate_dynamo_global::{Member, MemberState, Trouble};
+use quorate_dynamo_global::{Member, MemberState, ReplicationError};
 use quorate_dynamo_store::MemberId;
 
 use crate::api::context::{Attempt, Context};
@@ -194,7 +194,10 @@ impl Change<'_> {
             .iter()
             .filter(|action| action.is_witness)
             .count();
-        let why = if request.is_strong.is_some_and(|asked| asked != is_strong) {
+        let why = if request
+            .is_strong
+            .is_some_and(|requested| requested != is_strong)
+        {
             "The MultiRegionConsistency of an existing global table cannot be changed"
         } else if is_strong {
             // A strongly consistent global table must get all three of its regions in one call, and be dissolved in one call.
@@ -319,11 +322,11 @@ impl Change<'_> {
         if polled.has_table && !action.is_witness {
             return Err(self.exists());
         }
-        let asked = self.request.actions.iter().map(|other| &other.region);
+        let requested = self.request.actions.iter().map(|other| &other.region);
         let mut regions = self
             .members()
             .map(|(_, member)| &member.region)
-            .chain(asked)
+            .chain(requested)
             .chain([&self.context.region.name]);
         match regions.find(|region| {
             **region != action.region && !polled.neighbours.contains(&region.to_string())
@@ -339,7 +342,7 @@ impl Change<'_> {
     async fn inspect(&self, Action { region, .. }: &Action) -> Result<Polled, ApiError> {
         let links = &self.context.region.links;
         let why = match links
-            .call::<_, Result<Polled, Trouble>>(region, POLL, &self.name)
+            .call::<_, Result<Polled, ReplicationError>>(region, POLL, &self.name)
             .await
         {
             Ok(Ok(polled)) => return Ok(polled),

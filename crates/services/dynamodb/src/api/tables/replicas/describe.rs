@@ -14,11 +14,11 @@ pub(in crate::api::tables) fn describe(
     context: &Context<'_>,
     name: &str,
     table: &TableRecord,
-    shown: &mut Map<String, Value>,
+    view: &mut Map<String, Value>,
 ) {
     let Some(global) = &table.global else { return };
     let group = &global.group;
-    let mut put = |member: &str, value: Value| shown.insert(member.to_owned(), value);
+    let mut put = |member: &str, value: Value| view.insert(member.to_owned(), value);
     let (witnesses, replicas): (Vec<_>, Vec<_>) =
         group.others().partition(|(_, member)| member.is_witness);
     if table.status == TableStatus::Active && group.is_changing() {
@@ -83,7 +83,7 @@ fn replica(
         .iter()
         .map(|own| index(&own.name))
         .collect();
-    let shown = json!({
+    let view = json!({
         "RegionName": member.region,
         "ReplicaArn": arn.to_string(),
         "ReplicaStatus": status(member),
@@ -92,17 +92,17 @@ fn replica(
         "ReplicaTableClassSummary": overrides.class.map(|class| json!({ "TableClass": class_name(class) })),
         "GlobalSecondaryIndexes": (!indexes.is_empty()).then_some(indexes),
     });
-    with_reads(shown, overrides.reads)
+    with_reads(view, overrides.reads)
 }
 
-fn with_reads(mut shown: Value, reads: Reads) -> Value {
-    shown["ProvisionedThroughputOverride"] = reads
+fn with_reads(mut view: Value, reads: Reads) -> Value {
+    view["ProvisionedThroughputOverride"] = reads
         .provisioned
         .map(|units| json!({ "ReadCapacityUnits": units }))
         .into();
-    shown["OnDemandThroughputOverride"] = reads
+    view["OnDemandThroughputOverride"] = reads
         .on_demand_max
         .map(|units| json!({ "MaxReadRequestUnits": units }))
         .into();
-    present(shown)
+    present(view)
 }

@@ -50,7 +50,7 @@ impl KeyRequest<'_> {
         }
     }
 
-    fn shown(&self) -> String {
+    fn display(&self) -> String {
         let name = self.name.unwrap_or("null");
         let role = self.role.unwrap_or("null");
         format!("KeySchemaElement(attributeName={name}, keyType={role})")
@@ -118,7 +118,7 @@ pub(in crate::api::tables) fn check_keys(
         return;
     };
     violations.size(list, keys.len(), 1, count_max, || {
-        let all: Vec<String> = keys.iter().map(KeyRequest::shown).collect();
+        let all: Vec<String> = keys.iter().map(KeyRequest::display).collect();
         format!("[{}]", all.join(", "))
     });
     for (index, key) in keys.iter().enumerate() {

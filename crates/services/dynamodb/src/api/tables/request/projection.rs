@@ -35,8 +35,8 @@ impl<'j> ProjectionRequest<'j> {
         };
         let list = here.member("NonKeyAttributes");
         violations.size(&list, attributes.len(), 1, ATTRIBUTES_MAX, || {
-            let shown: Vec<&str> = attributes.iter().map(|a| a.unwrap_or("null")).collect();
-            format!("[{}]", shown.join(", "))
+            let text: Vec<&str> = attributes.iter().map(|a| a.unwrap_or("null")).collect();
+            format!("[{}]", text.join(", "))
         });
         for (index, attribute) in attributes.iter().enumerate() {
             let place = list.element(index);

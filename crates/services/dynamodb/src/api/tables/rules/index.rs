@@ -207,13 +207,13 @@ fn projection(request: &IndexRequest<'_>) -> Result<Projection, ApiError> {
         kind: None,
         attributes: None,
     };
-    let asked = request.projection.as_ref().unwrap_or(&nothing);
+    let requested = request.projection.as_ref().unwrap_or(&nothing);
     let unwanted = |kind: &str| {
         Err(ApiError::invalid(format_args!(
             "ProjectionType is {kind}, but NonKeyAttributes is specified"
         )))
     };
-    match (asked.kind, &asked.attributes) {
+    match (requested.kind, &requested.attributes) {
         (Some("ALL"), None) => Ok(Projection::All),
         (Some("KEYS_ONLY"), None) => Ok(Projection::KeysOnly),
         (Some("INCLUDE"), Some(names)) => {

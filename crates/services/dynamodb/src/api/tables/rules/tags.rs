@@ -22,8 +22,8 @@ pub(in crate::api::tables) fn tags(
             .value
             .filter(|value| value.chars().count() <= VALUE_LENGTH_MAX && is_plain(value));
         let value = value.ok_or_else(|| {
-            let shown = request.value.unwrap_or("null");
-            ApiError::validation(format!("The Tag Value provided is invalid, Value: {shown}"))
+            let text = request.value.unwrap_or("null");
+            ApiError::validation(format!("The Tag Value provided is invalid, Value: {text}"))
         })?;
         // Check the characters here, not in `tag_key`: a key that an earlier version accepted must stay removable.
         if !is_plain(key) {

@@ -38,8 +38,8 @@ pub(in crate::api::tables) fn created(
     owner: Owner<'_>,
     billing: Billing,
     provisioned: Option<Units>,
-    on_demand_asked: Option<Units>,
-    warm_asked: Option<Units>,
+    requested_on_demand: Option<Units>,
+    requested_warm: Option<Units>,
 ) -> Result<Throughput, ApiError> {
     let mut throughput = Throughput::default();
     match (billing, provisioned) {
@@ -50,13 +50,13 @@ pub(in crate::api::tables) fn created(
         (Billing::PayPerRequest, Some(_)) => return Err(not_on_demand(owner)),
         (Billing::PayPerRequest, None) => {}
     }
-    if let Some(units) = on_demand_asked {
+    if let Some(units) = requested_on_demand {
         on_demand(owner, billing, units, &mut throughput)?;
         if negative(units) {
             return Err(out_of_range(owner, "MaxReadRequestUnits"));
         }
     }
-    if let Some(units) = warm_asked {
+    if let Some(units) = requested_warm {
         warm_at_creation(owner, billing, units, &mut throughput)?;
     }
     Ok(throughput)

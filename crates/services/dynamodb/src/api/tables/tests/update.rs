@@ -268,8 +268,8 @@ async fn an_index_that_is_there_can_be_removed_and_not_added_again() {
     ])
     .await;
     let answer = world.ok("UpdateTable", delete("global")).await;
-    let shown = &answer["TableDescription"]["GlobalSecondaryIndexes"][0];
-    assert_eq!(shown["IndexStatus"], "DELETING");
+    let view = &answer["TableDescription"]["GlobalSecondaryIndexes"][0];
+    assert_eq!(view["IndexStatus"], "DELETING");
     let (_, message) = world
         .refused("DeleteTable", json!({ "TableName": "orders" }))
         .await;

@@ -8,9 +8,9 @@ pub(super) fn answered(mut record: TableRecord, before: &TableRecord) -> TableRe
     if (before.billing, record.billing) != (Billing::Provisioned, Billing::Provisioned) {
         return record;
     }
-    let keep = |shown: &mut Throughput, held: &Throughput| {
-        shown.read = held.read;
-        shown.write = held.write;
+    let keep = |view: &mut Throughput, held: &Throughput| {
+        view.read = held.read;
+        view.write = held.write;
     };
     keep(&mut record.throughput, &before.throughput);
     for index in &mut record.global_indexes {

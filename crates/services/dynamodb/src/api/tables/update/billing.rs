@@ -19,23 +19,23 @@ impl Change<'_> {
     pub(super) fn change_billing(&self, record: &mut TableRecord) -> Result<(), ApiError> {
         let request = self.request;
         let before = record.billing;
-        let asked = match request.billing {
+        let requested = match request.billing {
             Some("PROVISIONED") => Some(Billing::Provisioned),
             Some(_) => Some(Billing::PayPerRequest),
             None => None,
         };
-        let billing = asked.unwrap_or(before);
+        let billing = requested.unwrap_or(before);
         if billing == Billing::PayPerRequest && request.provisioned.is_some() {
             return Err(ApiError::invalid(
                 "Neither ReadCapacityUnits nor WriteCapacityUnits can be specified when BillingMode is PAY_PER_REQUEST",
             ));
         }
-        if asked == Some(Billing::Provisioned) && request.provisioned.is_none() {
+        if requested == Some(Billing::Provisioned) && request.provisioned.is_none() {
             return Err(ApiError::invalid(
                 "ProvisionedThroughput must be specified when BillingMode is PROVISIONED",
             ));
         }
-        if asked.is_some() {
+        if requested.is_some() {
             busy(record);
         }
         match (before, billing) {

@@ -31,8 +31,8 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
     combination::check(&request)?;
     body.fields().all_known()?;
     let name = table_of(context, request.table_name.unwrap_or_default())?;
-    if let Some(asked) = &request.replicas {
-        let record = replicas::update(context, name, asked).await?;
+    if let Some(requested) = &request.replicas {
+        let record = replicas::update(context, name, requested).await?;
         return Ok(json!({ "TableDescription": table_description(context, name, &record) }));
     }
     let record = retry(|| async {

@@ -52,8 +52,8 @@ impl Change<'_> {
     fn one_index_at_a_time(&self, table: &TableRecord) -> Result<(), ApiError> {
         let updates = self.request.updates();
         let changes = |u: &&super::request::IndexUpdate<'_>| u.update.is_none();
-        let mut asked = updates.iter().filter(changes);
-        let Some(first) = asked.next() else {
+        let mut requested = updates.iter().filter(changes);
+        let Some(first) = requested.next() else {
             return Ok(());
         };
         let other = |index: &GlobalIndex| match index.status {
@@ -61,7 +61,7 @@ impl Change<'_> {
             IndexStatus::Deleting => true,
             IndexStatus::Updating | IndexStatus::Active => false,
         };
-        if asked.next().is_some() || table.global_indexes.iter().any(other) {
+        if requested.next().is_some() || table.global_indexes.iter().any(other) {
             return Err(ApiError::dynamodb(
                 "LimitExceededException",
                 "Subscriber limit exceeded: Only 1 online index can be created or deleted simultaneously per table",

@@ -131,11 +131,11 @@ pub(crate) async fn settings(
     version: Option<&str>,
 ) -> Result<(ClusterSettings, Option<NewSecret>)> {
     let params = &context.params;
-    let asked = params.required("Engine")?;
-    let clusters = ApiEngine::find(asked).filter(|engine| engine.is_clusters());
+    let requested = params.required("Engine")?;
+    let clusters = ApiEngine::find(requested).filter(|engine| engine.is_clusters());
     let engine = clusters.ok_or_else(|| {
         RdsError::InvalidValue(format!(
-            "Invalid DB engine: {asked}. Clusters of this installation have: {AURORA_MYSQL}, {AURORA_POSTGRESQL}"
+            "Invalid DB engine: {requested}. Clusters of this installation have: {AURORA_MYSQL}, {AURORA_POSTGRESQL}"
         ))
     })?;
     let engines = Engines::read(context).await?;
@@ -148,7 +148,7 @@ pub(crate) async fn settings(
         .transpose()?;
     let mut settings = ClusterSettings {
         engine: engine.name().to_owned(),
-        version_asked: engines.told(engine, &engine_version, version),
+        version_asked: engines.reported_version(engine, &engine_version, version),
         engine_version,
         master_username: master.username,
         master_verifier: master.verifier,
@@ -189,9 +189,9 @@ pub(crate) fn zones(
     context: &Context<'_>,
     check: impl Fn(&str) -> Result<ZoneName>,
 ) -> Result<Vec<ZoneName>> {
-    let asked = context.params.list("AvailabilityZones", "AvailabilityZone");
-    if asked.is_empty() {
+    let requested = context.params.list("AvailabilityZones", "AvailabilityZone");
+    if requested.is_empty() {
         return Ok(context.region.zones.clone());
     }
-    asked.into_iter().map(check).collect()
+    requested.into_iter().map(check).collect()
 }

@@ -36,17 +36,17 @@ struct ClusterView {
 pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
     let filters = Filters::read(&context.params, &FILTERS)?;
-    let mut shown = of_aurora(context).await?;
-    shown.extend(of_multi_az(context).await?);
-    shown.sort_by(|a, b| a.id.cmp(&b.id));
+    let mut listed = of_aurora(context).await?;
+    listed.extend(of_multi_az(context).await?);
+    listed.sort_by(|a, b| a.id.cmp(&b.id));
     if let Some(name) = context.params.text("DBClusterIdentifier") {
         let id = id_of(context, name);
-        shown.retain(|cluster| cluster.id == id);
-        if shown.is_empty() {
+        listed.retain(|cluster| cluster.id == id);
+        if listed.is_empty() {
             return Err(RdsError::ClusterNotFound(name.to_owned()));
         }
     }
-    shown.retain(|cluster| {
+    listed.retain(|cluster| {
         filters.pass(|name, value| match name {
             "db-cluster-id" => cluster.id == id_of(context, value),
             "db-cluster-resource-id" => cluster.resource_id.eq_ignore_ascii_case(value),
@@ -56,7 +56,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
             _ => false,
         })
     });
-    let page = page.cut(shown, |cluster| cluster.id.clone());
+    let page = page.cut(listed, |cluster| cluster.id.clone());
     Ok(page.into_result("DBClusters", |cluster| cluster.element))
 }
 

@@ -4,7 +4,7 @@
 use quorate_control::Stored;
 
 use crate::api::clusters::cluster::find;
-use crate::api::clusters::cluster::read::{change, change_shown};
+use crate::api::clusters::cluster::read::{change, change_with_view};
 use crate::api::global::require_no_member;
 use crate::api::instance::fleet;
 use crate::api::{Context, RdsError, Reply, Result};
@@ -58,7 +58,7 @@ pub(crate) async fn stop(context: &Context<'_>) -> Reply {
         cluster.stop();
         Ok(cluster)
     };
-    change_shown(context, decide, |cluster| {
+    change_with_view(context, decide, |cluster| {
         cluster.status = ClusterStatus::Available;
     })
     .await

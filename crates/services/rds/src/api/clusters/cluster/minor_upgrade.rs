@@ -9,26 +9,27 @@ use crate::offerings::{
 };
 
 /// The later minor version that a request asks for. None if it names no version, or one for which the current version substitutes.
-pub(super) async fn asked(context: &Context<'_>, cluster: &Cluster) -> Result<Option<String>> {
+pub(super) async fn requested(context: &Context<'_>, cluster: &Cluster) -> Result<Option<String>> {
     let settings = &cluster.settings;
     let current = &settings.engine_version;
-    let Some(asked) = context.params.text("EngineVersion") else {
+    let Some(requested) = context.params.text("EngineVersion") else {
         return Ok(None);
     };
     let engines = Engines::read(context).await?;
     let is_offered = ApiEngine::find(&settings.engine)
         .into_iter()
         .flat_map(|engine| engines.versions(engine))
-        .any(|version| version == asked);
-    if is_offered && is_minor_upgrade(current, asked) {
-        check_hosts(context, cluster, asked).await?;
-        return Ok(Some(asked.to_owned()));
+        .any(|version| version == requested);
+    if is_offered && is_minor_upgrade(current, requested) {
+        check_hosts(context, cluster, requested).await?;
+        return Ok(Some(requested.to_owned()));
     }
-    if matches_version(current, asked) && !is_downgrade(settings.reported_version(), asked) {
+    if matches_version(current, requested) && !is_downgrade(settings.reported_version(), requested)
+    {
         return Ok(None);
     }
     refused(format!(
-        "Cannot find upgrade target from {current} with requested version {asked}."
+        "Cannot find upgrade target from {current} with requested version {requested}."
     ))
 }
 

@@ -38,44 +38,44 @@ struct ModifyRequest {
 pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     let params = &context.params;
     let name = params.required("DBClusterIdentifier")?;
-    let mut asked = asked(context)?;
+    let mut wanted = requested(context)?;
     if let Some(port) = check::port(params, "Port")? {
         let Stored { id, record, .. } = find(context, name).await?;
         let cluster = record;
         let present = cluster.endpoints.writer;
         let pending = cluster.pending.endpoint;
-        asked.endpoint = Some(ports::other_port(context, present, pending, port)?);
-        asked.other_endpoints = ports::others_of_cluster(context, &id, &cluster, port);
+        wanted.endpoint = Some(ports::other_port(context, present, pending, port)?);
+        wanted.other_endpoints = ports::others_of_cluster(context, &id, &cluster, port);
     }
     let version = find(context, name).await?.record.settings.engine_version;
     tokens::check(context, &version).await?;
     retry(|| async {
         let stored = find(context, name).await?;
         require_available(&stored)?;
-        let mut asked = asked.clone();
+        let mut wanted = wanted.clone();
         let mut groups = Txn::new();
-        let shown = Stored {
+        let view = Stored {
             record: stored.record.as_restored(),
             ..stored.clone()
         };
-        if upgrade::is_relabelled(context, &shown.record).await? {
-            asked.stands_in = true;
-        } else if let Some((upgrade, held)) = upgrade::asked(context, &shown).await? {
+        if upgrade::is_relabelled(context, &view.record).await? {
+            wanted.stands_in = true;
+        } else if let Some((upgrade, held)) = upgrade::requested(context, &view).await? {
             // The version and parameter group change only after the major upgrade has converted the data.
-            (asked.engine_version, asked.parameter_group) = (None, None);
-            (asked.upgrade, groups) = (Some(upgrade), held);
-        } else if let Some(version) = minor_upgrade::asked(context, &shown.record).await? {
-            (asked.engine_version, asked.minor_version) = (None, Some(version));
+            (wanted.engine_version, wanted.parameter_group) = (None, None);
+            (wanted.upgrade, groups) = (Some(upgrade), held);
+        } else if let Some(version) = minor_upgrade::requested(context, &view.record).await? {
+            (wanted.engine_version, wanted.minor_version) = (None, Some(version));
         }
         let settings = &stored.record.settings;
         let program = Program::of_version(&settings.engine_version);
         let master = ("cluster", settings.master_username.as_str());
         let secret = settings.master_secret.as_ref();
-        let master = MasterChange::asked(context, secret, master, program).await?;
+        let master = MasterChange::requested(context, secret, master, program).await?;
         if master.secret.is_some() {
             require_no_member(&stored.record)?;
         }
-        let password = asked.password.as_ref().map(|text| program.verifier(text));
+        let password = wanted.password.as_ref().map(|text| program.verifier(text));
         let verifier = password.or_else(|| master.verifier.clone());
         if verifier.is_some() && stored.record.replicates.is_some() {
             return Err(RdsError::InvalidClusterState(format!(
@@ -83,7 +83,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
                 stored.id
             )));
         }
-        let txn = master.add_to(refer(context, groups, &shown, &asked).await?);
+        let txn = master.add_to(refer(context, groups, &view, &wanted).await?);
         let mut cluster = stored.record.clone();
         let settings = &mut cluster.settings;
         let pending = &mut cluster.pending;
@@ -92,7 +92,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         window::change(context, settings)?;
         serverless::change(context, settings).await?;
         settings.master_secret = master.secret;
-        plan(&asked, verifier, &mut cluster);
+        plan(&wanted, verifier, &mut cluster);
         let txn = records::change_in(txn, &stored, &cluster);
         context.commit(txn).await?;
         Ok(vec![shape::db_cluster(context, &stored.id, &cluster)])
@@ -100,7 +100,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     .await
 }
 
-fn asked(context: &Context<'_>) -> Result<ModifyRequest> {
+fn requested(context: &Context<'_>) -> Result<ModifyRequest> {
     let params = &context.params;
     let password = params.text("MasterUserPassword");
     password.map(check::password).transpose()?;
@@ -121,23 +121,23 @@ async fn refer(
     context: &Context<'_>,
     mut txn: Txn,
     stored: &Stored<Cluster>,
-    asked: &ModifyRequest,
+    requested: &ModifyRequest,
 ) -> Result<Txn> {
     let cluster = &stored.record;
-    if let Some(name) = &asked.parameter_group {
+    if let Some(name) = &requested.parameter_group {
         let settings = &cluster.settings;
         let engine = &settings.engine;
         let version = &settings.engine_version;
         let group = parameter_group::for_version(context, name, engine, version).await?;
         txn = txn.hold(&group.stored);
     }
-    if let Some(new_id) = asked.new_id.as_ref().filter(|id| **id != stored.id) {
+    if let Some(new_id) = requested.new_id.as_ref().filter(|id| **id != stored.id) {
         if cluster.pending.new_id.as_ref() != Some(new_id) {
             check_free(context, new_id).await?;
         }
         txn = txn.require_absent::<Cluster>(new_id);
     }
-    if let Some(at) = asked.endpoint {
+    if let Some(at) = requested.endpoint {
         let own = writer_endpoint_id(&stored.id);
         let fleet = Fleet::read(context).await?;
         txn = ports::claim_other(context, &fleet, txn, &own, at).await?;
@@ -146,35 +146,40 @@ async fn refer(
 }
 
 /// Applies the immediate changes to the cluster's settings, and makes the rest pending.
-fn plan(asked: &ModifyRequest, verifier: Option<PasswordVerifier>, record: &mut Cluster) {
+fn plan(requested: &ModifyRequest, verifier: Option<PasswordVerifier>, record: &mut Cluster) {
     let settings = &mut record.settings;
-    if let Some(version) = &asked.engine_version {
+    if let Some(version) = &requested.engine_version {
         settings.version_asked = version_asked(&settings.engine_version, Some(version))
-            .or_else(|| asked.stands_in.then(|| version.clone()));
+            .or_else(|| requested.stands_in.then(|| version.clone()));
     }
-    if let Some(name) = &asked.parameter_group {
+    if let Some(name) = &requested.parameter_group {
         settings.parameter_group = name.to_ascii_lowercase();
     }
 
     let pending = &mut record.pending;
-    pending.apply_now |= asked.apply_now;
+    pending.apply_now |= requested.apply_now;
     if verifier.is_some() {
         // A password change never waits for the maintenance window.
         pending.master_verifier = verifier;
         record.status = ClusterStatus::ResettingMasterCredentials;
     }
-    if asked.new_id.is_some() {
-        pending.new_id.clone_from(&asked.new_id);
+    if requested.new_id.is_some() {
+        pending.new_id.clone_from(&requested.new_id);
     }
-    if asked.engine_version.is_some() || asked.upgrade.is_some() || asked.minor_version.is_some() {
-        pending.upgrade.clone_from(&asked.upgrade);
-        pending.minor_version.clone_from(&asked.minor_version);
+    if requested.engine_version.is_some()
+        || requested.upgrade.is_some()
+        || requested.minor_version.is_some()
+    {
+        pending.upgrade.clone_from(&requested.upgrade);
+        pending.minor_version.clone_from(&requested.minor_version);
     }
     let present = record.endpoints.writer;
-    if let Some(at) = asked.endpoint.filter(|at| *at != present) {
+    if let Some(at) = requested.endpoint.filter(|at| *at != present) {
         // A port change never waits for the maintenance window.
         pending.endpoint = Some(at);
-        pending.other_endpoints.clone_from(&asked.other_endpoints);
+        pending
+            .other_endpoints
+            .clone_from(&requested.other_endpoints);
         record.status = ClusterStatus::Modifying;
     }
     if pending.is_empty() {

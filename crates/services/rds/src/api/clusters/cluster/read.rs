@@ -24,14 +24,14 @@ pub(crate) async fn change(
     context: &Context<'_>,
     decide: impl Fn(&Stored<Cluster>) -> Result<Cluster> + Sync,
 ) -> Reply {
-    change_shown(context, decide, |_| ()).await
+    change_with_view(context, decide, |_| ()).await
 }
 
-/// Like [`change`], but `shown` adjusts the cluster for the response only.
-pub(super) async fn change_shown(
+/// Like [`change`], but `adjust_view` adjusts the cluster for the response only.
+pub(super) async fn change_with_view(
     context: &Context<'_>,
     decide: impl Fn(&Stored<Cluster>) -> Result<Cluster> + Sync,
-    shown: impl Fn(&mut Cluster) + Sync,
+    adjust_view: impl Fn(&mut Cluster) + Sync,
 ) -> Reply {
     let name = context.params.required("DBClusterIdentifier")?;
     retry(|| async {
@@ -39,7 +39,7 @@ pub(super) async fn change_shown(
         let mut cluster = decide(&stored)?;
         let txn = records::change(&stored, &cluster);
         context.commit(txn).await?;
-        shown(&mut cluster);
+        adjust_view(&mut cluster);
         Ok(vec![shape::db_cluster(context, &stored.id, &cluster)])
     })
     .await

@@ -156,7 +156,7 @@ fn pending_values(cluster: &Cluster) -> Option<Element> {
         .as_ref()
         .or(cluster.upgrades.present.as_ref());
     let version =
-        upgrade.map(|ClusterUpgrade { major, .. }| major.told.as_ref().unwrap_or(&major.to));
+        upgrade.map(|ClusterUpgrade { major, .. }| major.reported.as_ref().unwrap_or(&major.to));
     let version = version.or(pending.minor_version.as_ref());
     let password = pending.master_verifier.as_ref().map(|_| "****");
     (!pending.is_empty() || version.is_some()).then(|| {

@@ -17,7 +17,7 @@ use crate::offerings::{family_of, is_of_other_format};
 const MEMBER_GROUP: &str = "DBInstanceParameterGroupName";
 
 /// The major upgrade that a request asks for, with transaction conditions that keep it valid; none if the major version stays.
-pub(super) async fn asked(
+pub(super) async fn requested(
     context: &Context<'_>,
     stored: &Stored<Cluster>,
 ) -> Result<Option<(ClusterUpgrade, Txn)>> {
@@ -25,9 +25,11 @@ pub(super) async fn asked(
     let settings = &stored.record.settings;
     let engine = &settings.engine;
     let current = settings.engine_version.as_str();
-    let asked = params.text("EngineVersion");
+    let requested = params.text("EngineVersion");
     let allow_major = params.flag("AllowMajorVersionUpgrade")?;
-    let Some(asked) = asked.filter(|asked| is_of_other_format(engine, current, asked)) else {
+    let Some(requested) =
+        requested.filter(|requested| is_of_other_format(engine, current, requested))
+    else {
         return match params.text(MEMBER_GROUP) {
             None => Ok(None),
             Some(_) => Err(RdsError::InvalidCombination(format!(
@@ -37,7 +39,7 @@ pub(super) async fn asked(
     };
     let engines = Engines::read(context).await?;
     let from = (current, settings.reported_version());
-    let target = target(&engines, engine, from, asked, allow_major)?;
+    let target = target(&engines, engine, from, requested, allow_major)?;
     let to = &target.version;
     check_line(context, stored).await?;
     capacity::check(context, to, None).await?;
@@ -74,7 +76,7 @@ pub(super) async fn asked(
         txn = hold_parameter_group(context, txn, own).await?;
     }
     let upgrade = ClusterUpgrade {
-        major: MajorUpgrade::new(target.version, target.told, group.name),
+        major: MajorUpgrade::new(target.version, target.reported, group.name),
         member_group: own,
         is_of_restore: false,
     };
@@ -85,7 +87,7 @@ pub(super) async fn asked(
 pub(super) async fn is_relabelled(context: &Context<'_>, cluster: &Cluster) -> Result<bool> {
     let params = &context.params;
     let settings = &cluster.settings;
-    let Some(asked) = params.text("EngineVersion") else {
+    let Some(requested) = params.text("EngineVersion") else {
         return Ok(false);
     };
     let from = (
@@ -96,7 +98,7 @@ pub(super) async fn is_relabelled(context: &Context<'_>, cluster: &Cluster) -> R
         &Engines::read(context).await?,
         &settings.engine,
         from,
-        asked,
+        requested,
         params.flag("AllowMajorVersionUpgrade")?,
     )
 }

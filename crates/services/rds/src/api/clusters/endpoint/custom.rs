@@ -108,10 +108,10 @@ async fn change(
         let mut record = stored.record.clone();
         edit(&mut record, &name)?;
         let after = record.endpoints.custom.get(&name).unwrap_or(&before);
-        let shown = shape::custom(context, &stored, &name, after, status);
+        let view = shape::custom(context, &stored, &name, after, status);
         let txn = records::change(&stored, &record);
         context.commit(txn).await?;
-        Ok(shown)
+        Ok(view)
     })
     .await
 }

@@ -36,12 +36,12 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         Some(name) => vec![cluster::find(context, name).await?],
         None => context.list().await?,
     };
-    let mut shown: Vec<EndpointView> = clusters.iter().flat_map(|c| all(context, c)).collect();
+    let mut listed: Vec<EndpointView> = clusters.iter().flat_map(|c| all(context, c)).collect();
     if let Some(name) = params.text("DBClusterEndpointIdentifier") {
         let name = Some(name.to_ascii_lowercase());
-        shown.retain(|endpoint| endpoint.id == name);
+        listed.retain(|endpoint| endpoint.id == name);
     }
-    shown.retain(|endpoint| {
+    listed.retain(|endpoint| {
         filters.pass(|name, value| match name {
             "db-cluster-endpoint-type" => value.eq_ignore_ascii_case(endpoint.kind),
             "db-cluster-endpoint-custom-type" => endpoint
@@ -54,7 +54,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
             _ => value == STATUS,
         })
     });
-    let page = page.cut(shown, |endpoint| endpoint.key.clone());
+    let page = page.cut(listed, |endpoint| endpoint.key.clone());
     Ok(page.into_result("DBClusterEndpoints", |endpoint| {
         Element::new("DBClusterEndpointList").with_all(endpoint.fields)
     }))

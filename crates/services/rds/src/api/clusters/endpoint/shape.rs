@@ -18,7 +18,7 @@ pub(super) fn custom(
     status: &str,
 ) -> Vec<Element> {
     let id = custom_endpoint_id(name);
-    let told = context.address(&id, endpoint.at, cluster.record.endpoints.writer.port);
+    let reported = context.address(&id, endpoint.at, cluster.record.endpoints.writer.port);
     let none = BTreeSet::new();
     let (members, excluded) = match &endpoint.members {
         CustomEndpointMembers::Static(names) => (names, &none),
@@ -28,7 +28,7 @@ pub(super) fn custom(
         Element::text("DBClusterEndpointIdentifier", name),
         Element::text("DBClusterIdentifier", &cluster.id),
         Element::text("DBClusterEndpointResourceIdentifier", &endpoint.resource_id),
-        Element::text("Endpoint", told),
+        Element::text("Endpoint", reported),
         Element::text("Status", status),
         Element::text("EndpointType", "CUSTOM"),
         Element::text("CustomEndpointType", endpoint.kind.as_str()),

@@ -171,12 +171,12 @@ pub(super) fn check_like_cluster(params: &Params<'_>, cluster: &Stored<Cluster>)
         ));
     }
     let version = &settings.engine_version;
-    if let Some(asked) = params.text("EngineVersion")
-        && !matches_version(version, asked)
-        && asked != settings.reported_version()
+    if let Some(requested) = params.text("EngineVersion")
+        && !matches_version(version, requested)
+        && requested != settings.reported_version()
     {
         return refused(format!(
-            "The engine version that you requested for your DB instance ({asked}) does not match the engine version of \
+            "The engine version that you requested for your DB instance ({requested}) does not match the engine version of \
              your DB cluster ({version})."
         ));
     }
@@ -189,19 +189,19 @@ pub(super) fn check_like_cluster(params: &Params<'_>, cluster: &Stored<Cluster>)
         return Err(RdsError::OptionGroupNotFound(name.to_owned()));
     }
     let encrypted = settings.storage_encrypted;
-    if let Some(asked) = params.boolean("StorageEncrypted")?
-        && asked != encrypted
+    if let Some(requested) = params.boolean("StorageEncrypted")?
+        && requested != encrypted
     {
         return refused(format!(
             "If you specify storageEncrypted for instance that will be part of cluster it should match cluster setting; \
-             requested: {asked}, cluster: {encrypted}"
+             requested: {requested}, cluster: {encrypted}"
         ));
     }
-    if let Some(asked) = params.text("DBSubnetGroupName")
-        && !asked.eq_ignore_ascii_case(&settings.subnet_group)
+    if let Some(requested) = params.text("DBSubnetGroupName")
+        && !requested.eq_ignore_ascii_case(&settings.subnet_group)
     {
         return refused(format!(
-            "The DB subnet group that you requested for your DB instance ({asked}) does not match the DB subnet group of \
+            "The DB subnet group that you requested for your DB instance ({requested}) does not match the DB subnet group of \
              your DB cluster ({}).",
             settings.subnet_group
         ));

@@ -63,7 +63,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 
 fn require_version(params: &Params<'_>, version: &str) -> Result<()> {
     match params.text("EngineVersion") {
-        Some(asked) if !matches_version(version, asked) => refused(
+        Some(requested) if !matches_version(version, requested) => refused(
             "The specified DB Instance is a member of a cluster. Modify engine version for the DB Cluster using the \
              ModifyDbCluster API",
         ),

@@ -90,9 +90,9 @@ pub(super) async fn write(
 
 /// One member as the API shows it.
 pub(super) fn describe(context: &Context<'_>, fleet: &Fleet, cluster: &str, id: &str) -> Reply {
-    let shown = fleet
+    let view = fleet
         .members()
         .find(|(owner, member, _)| owner.id == cluster && *member == id)
         .map(|(owner, _, member)| shape::db_instance(context, fleet, owner, id, member));
-    Ok(vec![shown.ok_or_else(|| conflict::<Cluster>(cluster))?])
+    Ok(vec![view.ok_or_else(|| conflict::<Cluster>(cluster))?])
 }

@@ -158,9 +158,9 @@ async fn restart(context: &Context<'_>, id: &str) -> Result<Vec<Element>, RdsErr
     }
     let txn = Txn::new().replace(stored, &record);
     context.catalog().commit(txn).await?;
-    let mut shown = as_instances(stored).into_iter();
-    let shown = shown.find(|its| its.id == id);
-    let rebooting = shown.map(|its| Instance {
+    let mut listed = as_instances(stored).into_iter();
+    let listed = listed.find(|its| its.id == id);
+    let rebooting = listed.map(|its| Instance {
         status: Status::Rebooting,
         ..its.record
     });

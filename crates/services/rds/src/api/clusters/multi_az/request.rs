@@ -12,7 +12,7 @@ use crate::api::instance::StorageType;
 use crate::api::instance::fleet::id_of_kind;
 use crate::api::members::MULTI_AZ_CLUSTERS;
 use crate::api::{Context, RdsError, Reply, Result, instance, refused, snapshot};
-use crate::model::{Instance, Order, Snapshot, Status, id_of_cluster, told_of_cluster};
+use crate::model::{Instance, Order, Snapshot, Status, id_of_cluster, reword_for_cluster};
 use crate::offerings::ApiEngine;
 
 /// The names of parameters in requests for clusters, and their names in requests for instances.
@@ -212,12 +212,12 @@ fn in_words_of_clusters(error: RdsError) -> RdsError {
     match error {
         E::InstanceNotFound(name) => E::ClusterNotFound(name),
         E::InstanceAlreadyExists => E::ClusterAlreadyExists,
-        E::InvalidInstanceState(why) => E::InvalidClusterState(told_of_cluster(&why)),
-        E::InvalidCombination(why) => E::InvalidCombination(told_of_cluster(&why)),
-        E::InvalidValue(why) => E::InvalidValue(told_of_cluster(&why)),
+        E::InvalidInstanceState(why) => E::InvalidClusterState(reword_for_cluster(&why)),
+        E::InvalidCombination(why) => E::InvalidCombination(reword_for_cluster(&why)),
+        E::InvalidValue(why) => E::InvalidValue(reword_for_cluster(&why)),
         E::SnapshotNotFound(name) => E::ClusterSnapshotNotFound(name),
         E::SnapshotAlreadyExists(name) => E::ClusterSnapshotAlreadyExists(name),
-        E::InvalidSnapshotState(why) => E::InvalidClusterSnapshotState(told_of_cluster(&why)),
+        E::InvalidSnapshotState(why) => E::InvalidClusterSnapshotState(reword_for_cluster(&why)),
         E::ParameterGroupNotFound(name) => E::ClusterParameterGroupNotFound(name),
         other => other,
     }

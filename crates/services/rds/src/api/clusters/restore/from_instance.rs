@@ -23,11 +23,11 @@ pub(super) async fn restore(context: &Context<'_>, id: &str, tags: Vec<Tag>, arn
         .upgraded_to
         .as_deref()
         .map(|version| version_in(context, version));
-    let asked = context
+    let requested = context
         .params
         .text("EngineVersion")
         .or(upgraded_to.as_deref());
-    let (settings, upgrades) = upgraded_settings(context, &source, asked).await?;
+    let (settings, upgrades) = upgraded_settings(context, &source, requested).await?;
     let cluster = Cluster {
         upgrades,
         instance_snapshot: Some(stored.id.clone()),
@@ -142,9 +142,11 @@ fn version_in(context: &Context<'_>, of_instance: &str) -> String {
     let engines = ApiEngine::ALL
         .into_iter()
         .filter(|engine| engine.is_clusters() && engine.programs().contains(&program));
-    let asked = context.params.text("EngineVersion");
+    let requested = context.params.text("EngineVersion");
     engines
         .flat_map(|engine| engine.engine_versions(program, program_version(of_instance)))
-        .max_by_key(|version| asked.is_some_and(|asked| matches_version(version, asked)))
+        .max_by_key(|version| {
+            requested.is_some_and(|requested| matches_version(version, requested))
+        })
         .expect("Aurora runs every program")
 }

@@ -170,7 +170,7 @@ fn point(context: &Context<'_>) -> Result<Option<UnixMillis>> {
     if params.text("RestoreType") == Some(COPY_ON_WRITE) && params.text("RestoreToTime").is_some() {
         return refused("RestoreToTime cannot be specified when RestoreType is copy-on-write.");
     }
-    restore_time::asked(params, "RestoreToTime")
+    restore_time::requested(params, "RestoreToTime")
 }
 
 async fn source(context: &Context<'_>) -> Result<Stored<Cluster>> {

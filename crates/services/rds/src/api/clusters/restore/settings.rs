@@ -32,9 +32,9 @@ pub(super) async fn settings(
     }
     check_engine(context, source)?;
     let version = &source.engine_version;
-    let asked = version_asked(version, params.text("EngineVersion"));
+    let requested = version_asked(version, params.text("EngineVersion"));
     let mut settings = ClusterSettings {
-        version_asked: asked.or_else(|| source.version_asked.clone()),
+        version_asked: requested.or_else(|| source.version_asked.clone()),
         master_secret: None,
         http_endpoint: false,
         ..source.clone()
@@ -45,21 +45,21 @@ pub(super) async fn settings(
     Ok(settings)
 }
 
-/// The settings of a restored cluster, where `asked` may be a later engine version. For a major one, also returns the upgrade to
-/// run after the restore.
+/// The settings of a restored cluster, where `requested` may be a later engine version. For a major one, also returns the upgrade
+/// to run after the restore.
 pub(super) async fn upgraded_settings(
     context: &Context<'_>,
     source: &ClusterSettings,
-    asked: Option<&str>,
+    requested: Option<&str>,
 ) -> Result<(ClusterSettings, ClusterUpgrades)> {
     let from = (source.engine_version.as_str(), source.reported_version());
     let mut upgrades = ClusterUpgrades::default();
-    let Some(later) = later_version(context, &source.engine, from, asked).await? else {
+    let Some(later) = later_version(context, &source.engine, from, requested).await? else {
         return Ok((settings(context, source).await?, upgrades));
     };
     let later = ClusterSettings {
         engine_version: later.version,
-        version_asked: later.told,
+        version_asked: later.reported,
         ..source.clone()
     };
     let mut settings = settings(context, &later).await?;
@@ -91,9 +91,11 @@ fn check_engine(context: &Context<'_>, source: &ClusterSettings) -> Result<()> {
     }
     let current = &source.engine_version;
     match params.text("EngineVersion") {
-        Some(asked) if !matches_version(current, asked) && asked != source.reported_version() => {
+        Some(requested)
+            if !matches_version(current, requested) && requested != source.reported_version() =>
+        {
             refused(format!(
-                "Cannot find upgrade target from {current} with requested version {asked}."
+                "Cannot find upgrade target from {current} with requested version {requested}."
             ))
         }
         _ => Ok(()),

@@ -46,15 +46,15 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let of_cluster = params.text("DBClusterIdentifier");
     let of_cluster = of_cluster.map(|name| cluster::id_of(context, name));
     let resource_id = params.text("DbClusterResourceId");
-    let mut shown = all(context).await?;
+    let mut listed = all(context).await?;
     if let Some(name) = params.text("DBClusterSnapshotIdentifier") {
         let id = id_of(context, name);
-        shown.retain(|snapshot| snapshot.id == id);
-        if shown.is_empty() {
+        listed.retain(|snapshot| snapshot.id == id);
+        if listed.is_empty() {
             return Err(RdsError::ClusterSnapshotNotFound(name.to_owned()));
         }
     }
-    shown.retain(|snapshot| {
+    listed.retain(|snapshot| {
         kind.is_none_or(|kind| kind == snapshot.kind)
             && of_cluster.as_ref().is_none_or(|of| *of == snapshot.cluster)
             && resource_id.is_none_or(|of| of.eq_ignore_ascii_case(&snapshot.cluster_resource_id))
@@ -68,7 +68,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
                 _ => value == snapshot.kind,
             })
     });
-    let page = page.cut(shown, |snapshot| snapshot.id.clone());
+    let page = page.cut(listed, |snapshot| snapshot.id.clone());
     Ok(page.into_result("DBClusterSnapshots", |snapshot| snapshot.element))
 }
 

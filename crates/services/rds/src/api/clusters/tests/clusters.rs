@@ -103,16 +103,19 @@ async fn clusters_are_found_by_name_arn_and_filter() {
     let world = World::new().await;
     world.cluster_with("one", &["one-1", "one-2"]).await;
     world.cluster_with("two", &[]).await;
-    let shown = async |query: &str| {
+    let describe = async |query: &str| {
         let answer = world.ok(&format!("Action=DescribeDBClusters{query}")).await;
         let found = answer.texts("DBClusters/DBCluster/DBClusterIdentifier");
         found.join(" ")
     };
     let resource_id = world.cluster("two").await.record.resource_id;
     let arn = "arn:aws:rds:us-east-1:123456789012:cluster:two";
-    assert_eq!(shown("").await, "one two");
-    assert_eq!(shown("&DBClusterIdentifier=TWO").await, "two");
-    assert_eq!(shown(&format!("&DBClusterIdentifier={arn}")).await, "two");
+    assert_eq!(describe("").await, "one two");
+    assert_eq!(describe("&DBClusterIdentifier=TWO").await, "two");
+    assert_eq!(
+        describe(&format!("&DBClusterIdentifier={arn}")).await,
+        "two"
+    );
     for (filter, value, found) in [
         ("db-cluster-id", "one", "one"),
         ("db-cluster-resource-id", resource_id.as_str(), "two"),
@@ -121,7 +124,7 @@ async fn clusters_are_found_by_name_arn_and_filter() {
     ] {
         let query =
             format!("&Filters.Filter.1.Name={filter}&Filters.Filter.1.Values.Value.1={value}");
-        assert_eq!(shown(&query).await, found, "{filter}");
+        assert_eq!(describe(&query).await, found, "{filter}");
     }
     let answer = world
         .ok("Action=DescribeDBClusters&DBClusterIdentifier=one")

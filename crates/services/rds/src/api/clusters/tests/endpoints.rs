@@ -55,20 +55,23 @@ async fn every_endpoint_of_a_cluster_is_described() {
     let world = World::new().await;
     world.cluster_with("one", &["a"]).await;
     world.ok(&format!("{CREATE}mine&EndpointType=READER")).await;
-    let shown = async |query: &str| {
+    let describe = async |query: &str| {
         let action = "Action=DescribeDBClusterEndpoints";
         let answer = world.ok(&format!("{action}{query}")).await;
         let found = answer.texts("DBClusterEndpoints/DBClusterEndpointList/EndpointType");
         found.join(" ")
     };
     assert_eq!(
-        shown("&DBClusterIdentifier=one").await,
+        describe("&DBClusterIdentifier=one").await,
         "READER WRITER CUSTOM"
     );
-    assert_eq!(shown("&DBClusterEndpointIdentifier=MINE").await, "CUSTOM");
-    assert_eq!(shown("&DBClusterEndpointIdentifier=none").await, "");
+    assert_eq!(
+        describe("&DBClusterEndpointIdentifier=MINE").await,
+        "CUSTOM"
+    );
+    assert_eq!(describe("&DBClusterEndpointIdentifier=none").await, "");
     let filter = "&Filters.Filter.1.Name=db-cluster-endpoint-type&Filters.Filter.1.Values.Value.1";
-    assert_eq!(shown(&format!("{filter}=writer")).await, "WRITER");
+    assert_eq!(describe(&format!("{filter}=writer")).await, "WRITER");
 }
 
 #[tokio::test]

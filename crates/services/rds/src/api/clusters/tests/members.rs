@@ -48,7 +48,7 @@ async fn instances_and_members_share_one_namespace_and_one_list() {
     let world = World::new().await;
     world.available("b", "").await;
     world.cluster_with("orders", &["a", "c"]).await;
-    let shown = async |query: &str| {
+    let describe = async |query: &str| {
         let answer = world
             .ok(&format!("Action=DescribeDBInstances{query}"))
             .await;
@@ -56,15 +56,15 @@ async fn instances_and_members_share_one_namespace_and_one_list() {
             .texts("DBInstances/DBInstance/DBInstanceIdentifier")
             .join(" ")
     };
-    assert_eq!(shown("").await, "a b c");
-    assert_eq!(shown("&DBInstanceIdentifier=C").await, "c");
+    assert_eq!(describe("").await, "a b c");
+    assert_eq!(describe("&DBInstanceIdentifier=C").await, "c");
     let filter = |name: &str, value: &str| {
         format!("&Filters.Filter.1.Name={name}&Filters.Filter.1.Values.Value.1={value}")
     };
-    assert_eq!(shown(&filter("db-cluster-id", "orders")).await, "a c");
-    assert_eq!(shown(&filter("engine", "postgres")).await, "b");
+    assert_eq!(describe(&filter("db-cluster-id", "orders")).await, "a c");
+    assert_eq!(describe(&filter("engine", "postgres")).await, "b");
     let arn = "arn:aws:rds:us-east-1:123456789012:cluster:orders";
-    assert_eq!(shown(&filter("db-cluster-id", arn)).await, "a c");
+    assert_eq!(describe(&filter("db-cluster-id", arn)).await, "a c");
 
     let ordinary = world.refused(&format!("{}a", world::CREATE)).await;
     let member = world

@@ -37,8 +37,8 @@ async fn a_password_waits_for_no_window() {
     world.cluster_with("one", &["a"]).await;
     let call = format!("{MODIFY}&MasterUserPassword=another99");
     let answer = world.ok(&call).await;
-    let shown = answer.text("PendingModifiedValues/MasterUserPassword");
-    assert_eq!(shown, Some("****"));
+    let text = answer.text("PendingModifiedValues/MasterUserPassword");
+    assert_eq!(text, Some("****"));
     assert_eq!(
         answer.text("DBCluster/Status"),
         Some("resetting-master-credentials")

@@ -40,15 +40,15 @@ async fn world() -> World {
 async fn a_cluster_is_made_of_what_aws_calls_its_versions() {
     let world = world().await;
     let of_aws = "8.0.mysql_aurora.3.08.0";
-    for (id, asked, told) in [
+    for (id, requested, reported) in [
         ("a", "", VERSION),
         ("b", "&EngineVersion=8.0", VERSION),
         ("c", &format!("&EngineVersion={of_aws}"), of_aws),
         ("d", &format!("&EngineVersion={VERSION}"), VERSION),
     ] {
-        let answer = world.ok(&format!("{CREATE}{id}{asked}")).await;
+        let answer = world.ok(&format!("{CREATE}{id}{requested}")).await;
         let version = answer.text("DBCluster/EngineVersion");
-        assert_eq!(version, Some(told), "{asked}");
+        assert_eq!(version, Some(reported), "{requested}");
         assert_eq!(
             world.cluster(id).await.record.settings.engine_version,
             VERSION
@@ -75,8 +75,11 @@ async fn a_cluster_is_made_of_what_aws_calls_its_versions() {
         .unwrap();
     assert!(pending.expose().starts_with('*'));
     for wrong in ["5.7.mysql_aurora.2.11.1", "15.18"] {
-        let asked = format!("{CREATE}x&EngineVersion={wrong}");
-        assert_eq!(world.refused(&asked).await.1, "InvalidParameterCombination");
+        let requested = format!("{CREATE}x&EngineVersion={wrong}");
+        assert_eq!(
+            world.refused(&requested).await.1,
+            "InvalidParameterCombination"
+        );
     }
 }
 
@@ -92,13 +95,13 @@ async fn a_cluster_is_mysqls_where_as_many_zones_have_that() {
     assert_eq!(version("b").await, own);
     install(&world, "mysql", "8.4.2", usize::MAX).await;
     install(&world, "mysql", "9.7.4", usize::MAX).await;
-    for (id, asked, runs) in [
+    for (id, requested, runs) in [
         ("c", "", own),
         ("d", "&EngineVersion=8.0.mysql_aurora.3.08.0", own),
         ("e", &format!("&EngineVersion={VERSION}"), VERSION),
     ] {
-        world.ok(&format!("{CREATE}{id}{asked}")).await;
-        assert_eq!(version(id).await, runs, "{asked}");
+        world.ok(&format!("{CREATE}{id}{requested}")).await;
+        assert_eq!(version(id).await, runs, "{requested}");
     }
     let verifier = world.cluster("c").await.record.settings.master_verifier;
     assert!(verifier.expose().starts_with("$A$"), "it is MySQL's");

@@ -53,7 +53,7 @@ impl World {
         world
     }
 
-    async fn shown(&self, query: &str) -> String {
+    async fn described(&self, query: &str) -> String {
         let query = format!("Action=DescribeDBClusterSnapshots{query}");
         let answer = self.ok(&query).await;
         let path = "DBClusterSnapshots/DBClusterSnapshot/DBClusterSnapshotIdentifier";
@@ -99,11 +99,11 @@ async fn tags_of_the_request_stand_alone_and_those_of_the_cluster_are_copied_wit
             }];
         })
         .await;
-    for (asked, key) in [
+    for (requested, key) in [
         ("", "team"),
         ("&Tags.Tag.1.Key=why&Tags.Tag.1.Value=r", "why"),
     ] {
-        let answer = world.ok(&format!("{TAKE}snap-{key}{asked}")).await;
+        let answer = world.ok(&format!("{TAKE}snap-{key}{requested}")).await;
         assert_eq!(answer.texts("TagList/Tag/Key"), [key]);
         world
             .change_cluster("one", |cluster| cluster.status = ClusterStatus::Available)
@@ -126,7 +126,7 @@ async fn snapshots_are_found_by_name_arn_type_and_filter() {
         ("&SnapshotType=automated", ""),
         (&format!("&DbClusterResourceId={resource_id}"), "snap"),
     ] {
-        assert_eq!(world.shown(query).await, found, "{query}");
+        assert_eq!(world.described(query).await, found, "{query}");
     }
     for (filter, value, found) in [
         ("db-cluster-id", "one", "snap"),
@@ -136,7 +136,7 @@ async fn snapshots_are_found_by_name_arn_type_and_filter() {
     ] {
         let query =
             format!("&Filters.Filter.1.Name={filter}&Filters.Filter.1.Values.Value.1={value}");
-        assert_eq!(world.shown(&query).await, found, "{filter}");
+        assert_eq!(world.described(&query).await, found, "{filter}");
     }
     let describe = "Action=DescribeDBClusterSnapshots&DBClusterSnapshotIdentifier=none";
     let (status, code, _) = world.refused(describe).await;
@@ -376,13 +376,13 @@ async fn a_moment_within_the_backups_is_restored_and_others_are_refused() {
     let world = World::with_snapshot().await;
     let latest = with_backups(&world).await;
     let earliest = UnixMillis(latest.0 - 3_600_000);
-    let shown = world.ok("Action=DescribeDBClusters").await;
+    let view = world.ok("Action=DescribeDBClusters").await;
     for (name, restore_time) in [
         ("EarliestRestorableTime", earliest),
         ("LatestRestorableTime", latest),
     ] {
-        let told = shown.text(&format!("DBClusters/DBCluster/{name}"));
-        assert_eq!(told, Some(restore_time.to_iso8601().as_str()), "{name}");
+        let text = view.text(&format!("DBClusters/DBCluster/{name}"));
+        assert_eq!(text, Some(restore_time.to_iso8601().as_str()), "{name}");
     }
     let at = |restore_time: u64, id: &str| {
         let restore_time = UnixMillis(restore_time);
@@ -424,12 +424,12 @@ async fn automated_snapshots_are_found_by_their_type_and_are_not_for_users_to_de
     let world = World::with_snapshot().await;
     with_backups(&world).await;
     let automated = "rds:one-2026-01-01-04-00";
-    assert_eq!(world.shown("&SnapshotType=automated").await, automated);
-    assert_eq!(world.shown("&SnapshotType=manual").await, "snap");
-    assert_eq!(world.shown("").await, format!("{automated} snap"));
+    assert_eq!(world.described("&SnapshotType=automated").await, automated);
+    assert_eq!(world.described("&SnapshotType=manual").await, "snap");
+    assert_eq!(world.described("").await, format!("{automated} snap"));
     let arn = format!("arn:aws:rds:us-east-1:123456789012:cluster-snapshot:{automated}");
     let by_arn = format!("&DBClusterSnapshotIdentifier={arn}");
-    assert_eq!(world.shown(&by_arn).await, automated);
+    assert_eq!(world.described(&by_arn).await, automated);
     let (_, code, _) = world.refused(&format!("{TAKE}rds:mine")).await;
     assert_eq!(
         code, "InvalidParameterValue",

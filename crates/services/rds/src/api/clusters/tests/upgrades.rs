@@ -14,8 +14,8 @@ async fn an_upgrade_waits_with_its_groups_and_is_taken_back() {
     assert_eq!(code, "InvalidParameterCombination");
     assert!(message.contains("AllowMajorVersionUpgrade"), "{message}");
     let answer = world.ok(&format!("{MODIFY}{ALLOW}")).await;
-    let shown = answer.text("PendingModifiedValues/EngineVersion");
-    assert_eq!(shown, Some("16.9"));
+    let text = answer.text("PendingModifiedValues/EngineVersion");
+    assert_eq!(text, Some("16.9"));
     assert_eq!(answer.text("DBCluster/Status"), Some("available"));
     let cluster = world.cluster("one").await.record;
     assert!(cluster.settings.engine_version.starts_with("15."));
@@ -107,8 +107,8 @@ async fn a_later_minor_version_that_hosts_have_waits_or_is_applied_at_once() {
     let (_, _, message) = world.refused(&to("15.19")).await;
     assert!(message.contains("Cannot find upgrade target"), "{message}");
     let answer = world.ok(&to("15.18")).await;
-    let shown = answer.text("PendingModifiedValues/EngineVersion");
-    assert_eq!(shown, Some("15.18"));
+    let text = answer.text("PendingModifiedValues/EngineVersion");
+    assert_eq!(text, Some("15.18"));
     assert_eq!(answer.text("DBCluster/EngineVersion"), Some("15.17"));
     world.ok(&to("15.17")).await;
     assert!(world.cluster("one").await.record.pending.is_empty());

@@ -47,21 +47,21 @@ impl fmt::Debug for LoginQuestion<'_> {
 pub type Authorizer = Arc<dyn Fn(LoginQuestion<'_>) -> Result<(), String> + Send + Sync>;
 
 /// The loopback LDAP server at which a node's engines verify login tokens.
-pub struct LoginDesk {
+pub struct LoginServer {
     listener: std::net::TcpListener,
     address: SocketAddr,
     account: u32,
 }
 
-impl LoginDesk {
+impl LoginServer {
     /// Binds a loopback port for the login server, which serves engines that run as `account`.
     ///
     /// # Errors
     /// Any OS error.
-    pub fn open(account: &EngineAccount) -> io::Result<LoginDesk> {
+    pub fn open(account: &EngineAccount) -> io::Result<LoginServer> {
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         listener.set_nonblocking(true)?;
-        Ok(LoginDesk {
+        Ok(LoginServer {
             address: listener.local_addr()?,
             listener,
             account: account.uid(),
@@ -146,10 +146,10 @@ fn authorized(authorize: &Authorizer, name: &[u8], password: &[u8]) -> Result<()
     let name = text(name)?;
     let token = text(password)?;
     // Split at the last separator: the engine appends the member's name last, so a crafted user name cannot spoof it.
-    let asked = name
+    let requested = name
         .strip_prefix(BEFORE_USER)
         .and_then(|name| name.rsplit_once(BEFORE_MEMBER));
-    let (user, member) = asked.ok_or("The request names no user.")?;
+    let (user, member) = requested.ok_or("The request names no user.")?;
     authorize(LoginQuestion {
         member,
         user,
@@ -190,13 +190,14 @@ mod tests {
     #[tokio::test]
     async fn a_question_reaches_the_judge_with_its_member_and_no_other() {
         let account = EngineAccount::resolve(None).unwrap();
-        let desk = LoginDesk::open(&account).unwrap();
-        let port = desk.port();
-        let authorize: Authorizer = Arc::new(|asked| {
-            let known = (asked.member, asked.user, asked.token) == ("db-A", "x,ou=db-B", "yes");
-            known.then_some(()).ok_or_else(|| format!("{asked:?}"))
+        let login_server = LoginServer::open(&account).unwrap();
+        let port = login_server.port();
+        let authorize: Authorizer = Arc::new(|requested| {
+            let known =
+                (requested.member, requested.user, requested.token) == ("db-A", "x,ou=db-B", "yes");
+            known.then_some(()).ok_or_else(|| format!("{requested:?}"))
         });
-        let answering = tokio::spawn(async move { desk.answer(authorize).await });
+        let answering = tokio::spawn(async move { login_server.answer(authorize).await });
         let good = ask(port, &bind("uid=x,ou=db-B,ou=db-A", "yes")).await;
         assert_eq!(good[9], 0, "{good:?}");
         let bad = ask(port, &bind("uid=x,ou=db-A", "a-secret")).await;

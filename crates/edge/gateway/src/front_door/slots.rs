@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 const READ_WITHIN: Duration = Duration::from_secs(5);
 
 /// The table of connection slots.
-pub(crate) struct Places {
+pub(crate) struct ConnectionSlots {
     max: usize,
     taken: Mutex<Taken>,
 }
@@ -25,12 +25,12 @@ pub(crate) struct Places {
 #[derive(Default)]
 struct Taken {
     next: u64,
-    seats: BTreeMap<u64, Sitter>,
+    seats: BTreeMap<u64, SlotHolder>,
 }
 
 /// A connection that holds a slot.
 #[derive(Debug, Clone)]
-struct Sitter {
+struct SlotHolder {
     address: IpAddr,
     /// Whether the connection has sent a request with a valid signature.
     is_known: bool,
@@ -40,18 +40,18 @@ struct Sitter {
 }
 
 /// A connection's slot, released when dropped.
-pub(crate) struct Seat {
-    places: Arc<Places>,
+pub(crate) struct SlotGuard {
+    slots: Arc<ConnectionSlots>,
     number: u64,
     leave: CancellationToken,
 }
 
 /// A request that is being answered.
-pub(crate) struct Working<'s>(&'s Seat);
+pub(crate) struct Working<'s>(&'s SlotGuard);
 
-impl Places {
-    pub(crate) fn new(max: usize) -> Arc<Places> {
-        Arc::new(Places {
+impl ConnectionSlots {
+    pub(crate) fn new(max: usize) -> Arc<ConnectionSlots> {
+        Arc::new(ConnectionSlots {
             max,
             taken: Mutex::default(),
         })
@@ -62,7 +62,7 @@ impl Places {
     }
 
     /// Gives a connection a slot, evicting another if needed. None while all are serving requests.
-    pub(crate) fn take(self: &Arc<Places>, address: IpAddr) -> Option<Seat> {
+    pub(crate) fn take(self: &Arc<ConnectionSlots>, address: IpAddr) -> Option<SlotGuard> {
         let now = Instant::now();
         let mut taken = self.taken();
         if taken.seats.len() >= self.max {
@@ -74,15 +74,15 @@ impl Places {
         let number = taken.next;
         taken.next += 1;
         let leave = CancellationToken::new();
-        let sitter = Sitter {
+        let holder = SlotHolder {
             address,
             is_known: false,
             idle_from: Some(now),
             leave: leave.clone(),
         };
-        taken.seats.insert(number, sitter);
-        Some(Seat {
-            places: Arc::clone(self),
+        taken.seats.insert(number, holder);
+        Some(SlotGuard {
+            slots: Arc::clone(self),
             number,
             leave,
         })
@@ -91,20 +91,20 @@ impl Places {
 
 /// Chooses the connection to evict: unauthenticated ones first, then one of the address with the most connections, then the one
 /// that has been idle for longest. None when all are being answered, or have just been.
-fn decide_leaving(seats: &BTreeMap<u64, Sitter>, now: Instant) -> Option<u64> {
+fn decide_leaving(seats: &BTreeMap<u64, SlotHolder>, now: Instant) -> Option<u64> {
     let mut of_address: BTreeMap<IpAddr, usize> = BTreeMap::new();
-    for sitter in seats.values() {
-        *of_address.entry(sitter.address).or_default() += 1;
+    for holder in seats.values() {
+        *of_address.entry(holder.address).or_default() += 1;
     }
-    let idle = seats.iter().filter_map(|(number, sitter)| {
-        let from = sitter.idle_from.filter(|from| *from <= now)?;
-        let others = usize::MAX - of_address[&sitter.address];
-        Some((sitter.is_known, others, from, *number))
+    let idle = seats.iter().filter_map(|(number, holder)| {
+        let from = holder.idle_from.filter(|from| *from <= now)?;
+        let others = usize::MAX - of_address[&holder.address];
+        Some((holder.is_known, others, from, *number))
     });
     idle.min().map(|(.., number)| number)
 }
 
-impl Seat {
+impl SlotGuard {
     /// Waits until this connection is evicted.
     pub(crate) async fn is_needed(&self) {
         self.leave.cancelled().await;
@@ -118,12 +118,12 @@ impl Seat {
 
     /// Sets the idle time, and returns whether the connection still holds its slot.
     fn set(&self, idle_from: Option<Instant>) -> bool {
-        let mut taken = self.places.taken();
-        let Some(sitter) = taken.seats.get_mut(&self.number) else {
+        let mut taken = self.slots.taken();
+        let Some(holder) = taken.seats.get_mut(&self.number) else {
             return false;
         };
-        sitter.is_known = true;
-        sitter.idle_from = idle_from;
+        holder.is_known = true;
+        holder.idle_from = idle_from;
         true
     }
 }
@@ -134,9 +134,9 @@ impl Drop for Working<'_> {
     }
 }
 
-impl Drop for Seat {
+impl Drop for SlotGuard {
     fn drop(&mut self) {
-        self.places.taken().seats.remove(&self.number);
+        self.slots.taken().seats.remove(&self.number);
     }
 }
 
@@ -148,19 +148,19 @@ mod tests {
     type Seated = (u8, bool, Option<i64>);
 
     /// Returns which of these test connections would be evicted.
-    fn leaving(sitters: &[Seated]) -> Option<u64> {
+    fn leaving(holders: &[Seated]) -> Option<u64> {
         let now = Instant::now() + Duration::from_secs(1_000);
         let timestamp = |ago: i64| match u64::try_from(ago) {
             Ok(ago) => now - Duration::from_secs(ago),
             Err(_) => now + Duration::from_secs(ago.unsigned_abs()),
         };
-        let sitter = |(address, is_known, idle): &Seated| Sitter {
+        let holder = |(address, is_known, idle): &Seated| SlotHolder {
             address: IpAddr::from([127, 0, 0, *address]),
             is_known: *is_known,
             idle_from: idle.map(timestamp),
             leave: CancellationToken::new(),
         };
-        let seats = (0..).zip(sitters.iter().map(sitter)).collect();
+        let seats = (0..).zip(holders.iter().map(holder)).collect();
         decide_leaving(&seats, now)
     }
 
@@ -184,8 +184,8 @@ mod tests {
             ),
             (&[(2, true, None), (2, true, None), (1, false, Some(0))], 2),
         ];
-        for (sitters, expected) in cases {
-            assert_eq!(leaving(sitters), Some(expected), "{sitters:?}");
+        for (holders, expected) in cases {
+            assert_eq!(leaving(holders), Some(expected), "{holders:?}");
         }
     }
 
@@ -196,14 +196,14 @@ mod tests {
 
     #[test]
     fn a_request_does_not_begin_on_a_place_that_another_connection_has() {
-        let places = Places::new(1);
+        let slots = ConnectionSlots::new(1);
         let address = IpAddr::from([127, 0, 0, 1]);
-        let first = places.take(address).unwrap();
-        let second = places.take(address).unwrap();
+        let first = slots.take(address).unwrap();
+        let second = slots.take(address).unwrap();
         assert!(first.leave.is_cancelled());
         assert!(first.work().is_none());
         let working = second.work();
         assert!(working.is_some());
-        assert!(places.take(address).is_none());
+        assert!(slots.take(address).is_none());
     }
 }

@@ -22,7 +22,7 @@ use quorate_installation::reach::GatewayRegion;
 use quorate_rds::model::Host;
 use quorate_recovery::{KeyState, close_key, flush, key_state, protect};
 
-use crate::gateway::{Door, Gateway};
+use crate::gateway::{ApiListener, Gateway};
 use crate::table::say;
 use crate::up::children::Children;
 use crate::up::control::serve_control;
@@ -43,7 +43,7 @@ pub(super) struct Site {
     pub(super) regions: Vec<RegionName>,
     pub(super) nodes: Vec<NodeId>,
     pub(super) node_options: Vec<String>,
-    pub(super) door: Door,
+    pub(super) listener: ApiListener,
     pub(super) moto: Option<Moto>,
     /// Whether the first region gets one resource of each service.
     pub(super) example: bool,
@@ -81,14 +81,14 @@ impl Site {
             backends,
             running,
             relay,
-        } = Gateway::start(layout, &self.config, &self.door, &regions, &ends).await?;
+        } = Gateway::start(layout, &self.config, &self.listener, &regions, &ends).await?;
         let tasks = [
             tokio::spawn(children.clone().watch()),
             tokio::spawn(serve_control(control, children.clone())),
         ];
         let served = stop.run_until_cancelled(async {
             self.get_ready(&regions, backends, running).await?;
-            self.door.switch.reset_asked().await;
+            self.listener.switch.reset_requested().await;
             Ok(End::Reset)
         });
         let end = served.await.unwrap_or(Ok(End::Stop));
@@ -142,7 +142,7 @@ impl Site {
         mut running: Running,
     ) -> anyhow::Result<()> {
         let layout = &self.layout;
-        let switch = &self.door.switch;
+        let switch = &self.listener.switch;
         running.is_starting = true;
         layout.save_running(&running)?;
         if self.config.is_for_tests {

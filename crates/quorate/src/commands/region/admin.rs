@@ -16,18 +16,18 @@ use quorate_region::{
     CertificateAuthority, Directory, Identity, KnownDirectory, NodeInfo, PeerRole, RegionMap,
 };
 
-use crate::cli::{OfficeOptions, ProcessOption};
+use crate::cli::{AdminOptions, ProcessOption};
 use crate::commands::host::host_command;
 use crate::table::say;
 
 /// The data folder from which a region's tokens are issued.
-pub(super) struct Office {
+pub(super) struct AdminFolder {
     layout: Layout,
     pub(super) map: RegionMap,
 }
 
-impl Office {
-    pub(super) fn open(options: &OfficeOptions) -> anyhow::Result<Office> {
+impl AdminFolder {
+    pub(super) fn open(options: &AdminOptions) -> anyhow::Result<AdminFolder> {
         let layout = options.data.layout()?;
         let region = layout.pick_region(options.region.clone())?;
         let map = match host_config(&layout) {
@@ -36,23 +36,23 @@ impl Office {
             }
             _ => load_map(&layout, &region)?,
         };
-        Ok(Office { layout, map })
+        Ok(AdminFolder { layout, map })
     }
 
     /// Opens the data folder as `open` does, and connects to the running region. Fetches changes of nodes that other hosts have
     /// made.
     pub(super) async fn connect(
-        options: &OfficeOptions,
-    ) -> anyhow::Result<(Office, GatewayRegion)> {
-        let mut office = Office::open(options)?;
-        let region = office.reach()?;
-        if host_config(&office.layout).is_none() {
-            return Ok((office, region));
+        options: &AdminOptions,
+    ) -> anyhow::Result<(AdminFolder, GatewayRegion)> {
+        let mut admin = AdminFolder::open(options)?;
+        let region = admin.reach()?;
+        if host_config(&admin.layout).is_none() {
+            return Ok((admin, region));
         }
         let catalog = region.remote.catalog();
         let directory = patiently(|| catalog.read::<Directory>(DIRECTORY_ID)).await?;
         let directory = directory.map(|stored| stored.record).unwrap_or_default();
-        let nodes = &mut office.map.nodes;
+        let nodes = &mut admin.map.nodes;
         nodes.retain(|node| {
             let is_refused = directory
                 .generations(&PeerRole::Node(node.id.clone()).certificate_name())
@@ -71,7 +71,7 @@ impl Office {
             address,
         }));
         nodes.sort_by(|one, other| one.id.cmp(&other.id));
-        Ok((office, region))
+        Ok((admin, region))
     }
 
     /// Loads the certificate authority from this folder, or else decrypts the catalog's copy with the archive's encryption key.

@@ -11,7 +11,7 @@ use crate::host::segment_host::SegmentHost;
 use crate::protocol::{Lsn, PageId};
 
 impl SegmentHost {
-    pub(super) async fn mend(
+    pub(super) async fn repair_page(
         &self,
         cell: &Arc<Cell>,
         page: PageId,
@@ -32,7 +32,7 @@ impl SegmentHost {
             let store = self.store.clone();
             let id = cell.id.clone();
             let put = tokio::task::spawn_blocking(move || {
-                let lsn = store.version_to_mend(&id, page, version, at)?;
+                let lsn = store.version_to_repair(&id, page, version, at)?;
                 lsn.map(|lsn| store.put_page(&id, page, lsn, &bytes))
                     .transpose()
             });
