@@ -17,13 +17,13 @@ const WIDTH: usize = 120;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Choices {
-    /// Folders of botocore's `data`.
+    /// The service's API models, as subfolders of botocore's `data` folder.
     models: Vec<String>,
     members: Members,
     /// Request parameters whose values stay out of audit records, besides those that the model calls sensitive.
     #[serde(default)]
     hidden: Vec<String>,
-    /// The offered operations, by their `Effect`.
+    /// The API operations that the service offers, grouped by the name of their `Effect`.
     operations: BTreeMap<String, Vec<String>>,
     /// Refused request parameters, with the reason that the caller is given.
     #[serde(default)]

@@ -1,4 +1,4 @@
-//! `docs/reference/operations.md`: what each API offers, read from where the code tells one operation from another.
+//! Generates `docs/reference/operations.md`, the list of each API's supported operations, from the code that dispatches them.
 
 use std::collections::BTreeSet;
 use std::fs;

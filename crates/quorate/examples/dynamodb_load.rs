@@ -29,7 +29,7 @@ enum Op {
     GetStrong,
     /// GetItem without ConsistentRead.
     GetEventual,
-    /// UpdateItem ADD on one counter.
+    /// An `UpdateItem` that adds to a counter, always in the same item.
     UpdateHot,
     /// UpdateItem ADD on random counters.
     UpdateMany,
@@ -41,7 +41,7 @@ enum Op {
 
 #[derive(Debug, Parser)]
 struct Arguments {
-    /// Host and port.
+    /// The host and port of the DynamoDB endpoint.
     #[arg(long)]
     endpoint: SocketAddr,
     #[arg(long, default_value = "us-east-1")]
@@ -60,13 +60,13 @@ struct Arguments {
     /// Seconds to measure, after one second of warm-up.
     #[arg(long, default_value_t = 5)]
     seconds: u64,
-    /// Items, in collections of 20.
+    /// The number of items in the table, in item collections of 20.
     #[arg(long, default_value_t = 10_000)]
     items: u64,
     /// Bytes of an item's payload.
     #[arg(long, default_value_t = 1_000)]
     bytes: usize,
-    /// Writes every item once instead, in order, and ends.
+    /// Fills the table instead of measuring: writes every item once, in order, and exits.
     #[arg(long)]
     fill: bool,
 }

@@ -21,13 +21,13 @@ pub(crate) struct BackupRow {
     pub(crate) engine: String,
     /// The earliest restorable time.
     pub(crate) earliest: Option<UnixMillis>,
-    /// The latest restorable time.
+    /// The latest time to which the database can be restored.
     pub(crate) latest: Option<UnixMillis>,
     /// The start and end of each restorable range between gaps.
     stretches: Vec<(UnixMillis, UnixMillis)>,
     /// When a trial restore last succeeded.
     pub(crate) proved_at: Option<UnixMillis>,
-    /// How long that trial restore took.
+    /// How long the last successful trial restore took.
     pub(crate) proved_in_ms: Option<u64>,
     /// Why the last trial restore failed, or the last step of a table's backup.
     pub(crate) failure: Option<String>,

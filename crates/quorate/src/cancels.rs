@@ -15,7 +15,7 @@ use quorate_rds::agent::{CANCEL_METHOD, CancelQuestion};
 use quorate_rds::clusters::multi_az::primary_behind;
 use quorate_region::transport::Caller;
 
-/// The timeout for the node's reply. A client gives up sooner.
+/// The timeout for a node's reply to a forwarded query cancel request. Database clients give up sooner.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Sends clients' query cancel requests to the nodes that run their engines.

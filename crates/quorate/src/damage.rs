@@ -32,7 +32,7 @@ const HEALTHY_POLLS_MIN: u32 = 3;
 /// Timeout of the scrub that looks for corruption after one of the node's logs has failed.
 const LAST_SCRUB_MAX: Duration = Duration::from_secs(120);
 
-/// One of a node's replicated stores.
+/// One of a node's replicated data stores: the catalog, DynamoDB's tables, or Aurora's segments.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Store {
     Catalog,
@@ -68,7 +68,7 @@ impl Store {
         Ok(entries.iter().map(std::fs::DirEntry::path).collect())
     }
 
-    /// Opens the store. If it is damaged, sets it aside and opens an empty one.
+    /// Opens this data store in a node's folder. A damaged store is moved aside, and an empty one is opened in its place.
     pub(crate) async fn open<T>(
         self,
         node: &Path,
@@ -135,7 +135,7 @@ impl Store {
     }
 }
 
-/// Reports the copies that were set aside, until the operator has removed them.
+/// Warns of damaged data stores that were moved aside in the node's folder, until the operator has removed them.
 pub(crate) async fn report_set_aside(node: PathBuf, lease: Lease) {
     // Ignore listing errors: the node has just listed this folder, and a mere warning is no reason to stop.
     let first = || {
@@ -158,7 +158,8 @@ pub(crate) async fn report_set_aside(node: PathBuf, lease: Lease) {
     lease.warn("set aside", None);
 }
 
-/// Scrubs the node's stores from time to time. Returns the damage once the node should restart, to set that copy aside.
+/// Periodically scrubs the node's data stores for corruption. Returns a description of the damage once the node should restart,
+/// which moves the damaged store aside.
 pub(crate) async fn watch(
     node: &Path,
     own: &NodeContext,

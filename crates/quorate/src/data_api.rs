@@ -35,8 +35,8 @@ impl LiveDirectory {
             return Ok(vec![Need::anywhere("secretsmanager:GetSecretValue")]);
         }
         let mut needs = self.secrets.needs(&reading, Depth::Keys).await?;
-        // Only the permission to read the secret counts as used via the Data API. The others are for calls that Secrets Manager
-        // itself makes.
+        // Mark only the first permission, to read the secret, as used via the Data API. The other permissions are for calls that
+        // Secrets Manager itself makes.
         if let Some(own) = needs.first_mut() {
             *own = own.clone().via("rds-data");
         }

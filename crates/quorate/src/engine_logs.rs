@@ -9,7 +9,7 @@ use quorate_installation::reach::GatewayRegion;
 use quorate_rds::logs::{LOGS_METHOD, LogAnswer, LogQuestion, NodeLogs};
 use quorate_region::transport::Caller;
 
-/// Longest wait for a node's answer.
+/// The timeout for a node's response to a request for engine logs.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Fetches engine logs from a region's nodes.

@@ -65,7 +65,7 @@ impl Found {
     }
 }
 
-/// Where to look for engines.
+/// Finds the database and cache engines of this host: in the configured folders, and in images that `quorate engine add` unpacked.
 #[derive(Debug, Clone)]
 pub(crate) struct HostEngines {
     pub(crate) store: EngineStore,
@@ -113,7 +113,7 @@ impl HostEngines {
         Ok(HostEngines::new(config, account, store, known))
     }
 
-    /// The engine root file system in `folder`, with this host's settings for running it.
+    /// Describes the unpacked engine image in `folder`, with this host's OS account and supervisor program for running it.
     pub(crate) fn root(&self, folder: PathBuf) -> EngineRoot {
         EngineRoot::new(folder, self.account.clone(), GuardProgram::own())
     }
@@ -131,7 +131,7 @@ impl HostEngines {
             find_mysql(Flavour::Mariadb, &self.mariadb_bin_dirs),
             "no MariaDB of its own",
         )?;
-        // Few hosts have MySQL: MariaDB stands in for it.
+        // A missing MySQL is not worth a warning: few hosts have it, and MariaDB substitutes for it.
         match find_mysql(Flavour::Mysql, &self.mysql_bin_dirs) {
             Err(EngineError::ServerMissing { .. }) => {}
             found => own.extend(found?),

@@ -41,7 +41,7 @@ use crate::{certificates, gateways, journal, monitoring, resume};
 /// `CACertificateIdentifier` of every instance: the region's own authority.
 const CA_IDENTIFIER: &str = "quorate-root-g1";
 
-/// The API services of all regions.
+/// The per-region state from which a gateway builds its API services, for every region that it serves.
 #[derive(Default)]
 struct Services {
     rds: Vec<RdsRegion>,
@@ -266,7 +266,7 @@ fn follow_metrics(metrics: &Arc<Metrics>, histories: &[(GatewayRegion, Arc<Metri
 pub(crate) struct Gateway {
     /// The backends to which the API listener routes requests.
     pub(crate) backends: Backends,
-    /// The gateway's address, for commands on this host.
+    /// The gateway's PID and addresses, by which commands on this host find it.
     pub(crate) running: Running,
     pub(crate) relay: Relay,
 }

@@ -11,7 +11,7 @@ use quorate_rds::model::{Event, EventCategory};
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
 
-/// Logs what happens in a region from now on.
+/// Logs a region's events, and its nodes going down or coming back, from this call on.
 pub(crate) async fn follow(region: GatewayRegion) {
     let name = region.name();
     let view = region.remote.catalog().view().clone();

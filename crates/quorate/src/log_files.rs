@@ -19,7 +19,8 @@ use quorate_rds::model::{Instance, reported_name};
 /// The most bytes read from a log's end to find its last lines.
 const TAIL_BYTES_MAX: u64 = 4 << 20;
 
-/// The logs on this host of a node or a resource, each with a name; those of all nodes without `of`.
+/// Finds the log files on this host of the node or resource that `of` names, each with a label. Without `of`, finds those of all
+/// nodes.
 pub(crate) async fn find(
     layout: &Layout,
     regions: &[GatewayRegion],

@@ -144,7 +144,8 @@ pub(crate) fn insights_on_node(parts: &AgentParts<'_>) -> InsightsRegion {
     }
 }
 
-/// A gateway's counts of DynamoDB's requests, with the tasks that store them.
+/// Creates a gateway's counters of DynamoDB requests, and spawns the tasks that store them as metrics and Contributor Insights
+/// data.
 pub(crate) fn table_usage(region: &GatewayRegion, history: &MetricHistory) -> Arc<Usage> {
     let usage = Arc::new(Usage::default());
     tokio::spawn(usage.clone().report(

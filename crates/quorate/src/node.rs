@@ -429,7 +429,8 @@ async fn stopped_log(
     (store, format!("{log} has stopped and the node ends: {why}"))
 }
 
-/// Waits until the replica has stopped by itself, as after a failed sync; for ever on a node that has none.
+/// Waits until this node's catalog replica stops by itself, as after a failed fsync, and returns the reason. Never returns on a
+/// node without a catalog replica.
 async fn broken(replica: Option<&Arc<Replica>>) -> String {
     match replica {
         Some(replica) => replica.stopped().await,

@@ -11,7 +11,8 @@ use quorate_volume::SegmentHost;
 const SUBJECT: &str = "unsealed data";
 const RETRY_AFTER: Duration = Duration::from_secs(300);
 
-/// Returns once all data is encrypted. Until then the node's session carries a warning.
+/// Encrypts the plaintext data that an older release left in this node's stores, and returns when none is left. Until then, the
+/// node reports a warning to the operator.
 pub(crate) async fn encrypt_old_data(node: PathBuf, segments: Arc<SegmentHost>, lease: Lease) {
     loop {
         let databases = OldValues::below(&node);

@@ -22,7 +22,7 @@ use quorate_wire::service::{Call, Service, Side};
 
 /// Routes and authorizes calls between services, as the API listener does for clients.
 struct Router {
-    /// Weak references, because some of the services hold this router.
+    /// The services that calls are routed to. The references are weak, because some of the services hold this router.
     services: OnceLock<Vec<Weak<dyn Service>>>,
     gate: Arc<Gate>,
     forwarder: Arc<Forwarder>,

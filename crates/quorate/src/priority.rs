@@ -26,7 +26,8 @@ pub(crate) fn claim_share() {
     raise_session();
 }
 
-/// Raises a gateway's CPU share, but only if its session is its own: one in a terminal has to stay there.
+/// Raises a gateway's CPU share, but only if the process leads its own Unix session. A gateway in a terminal must stay in the
+/// terminal's session.
 pub(crate) fn claim_share_as_service() {
     if getsid(None) == Ok(getpid()) {
         raise_session();

@@ -13,7 +13,7 @@ pub(crate) const STOP_ENGINES: &[u8] = b"stop engines\n";
 pub(crate) struct NodeStop {
     /// Stops the engines.
     pub(crate) engines: CancellationToken,
-    /// Stops everything, including the services that other nodes' engines need while they shut down.
+    /// The token that stops the whole node, including the services that other nodes' engines need while they shut down.
     pub(crate) all: CancellationToken,
 }
 

@@ -1,4 +1,4 @@
-//! Tables for people, JSON for programs.
+//! Prints the output of commands, as aligned tables or as JSON.
 
 use comfy_table::presets::NOTHING;
 use comfy_table::{ContentArrangement, Table};

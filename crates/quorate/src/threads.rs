@@ -3,7 +3,8 @@
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
-/// The size of a pool. Tasks block these threads on the disk, so there are more than a small host has processors.
+/// The number of threads in each extra thread pool. Tasks block these threads on disk I/O, so there are more than a small host has
+/// processors.
 const THREADS: usize = 4;
 
 /// A pool whose tasks end with it.

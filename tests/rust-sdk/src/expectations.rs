@@ -1,4 +1,5 @@
-//! The calls and their expected answers, one function each. A panic names the answer that differs.
+//! The calls that the test makes with AWS's Rust SDK, each with its expected response, in one function per case. A panic names the
+//! response that differs.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -295,7 +296,7 @@ pub async fn transaction_is_all_or_nothing(client: &Client) {
         answer.expect("Query").count()
     };
     assert_eq!(count().await, 0);
-    // The SDK gives the request a token by itself.
+    // The SDK adds a `ClientRequestToken` to this request by itself.
     client
         .transact_write_items()
         .transact_items(put(1))

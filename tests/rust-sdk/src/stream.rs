@@ -1,4 +1,4 @@
-//! The table's stream, read by the SDK's client for streams.
+//! Tests reading a table's stream with the SDK's DynamoDB Streams client.
 
 use aws_sdk_dynamodbstreams::Client;
 use aws_sdk_dynamodbstreams::types::{OperationType, ShardIteratorType};

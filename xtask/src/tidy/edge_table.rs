@@ -1,4 +1,4 @@
-//! The imports between crates that `edges` allows.
+//! The table of allowed dependencies between the workspace's crates, which the `edges` check enforces.
 
 /// Each crate with the crates of this workspace that it may import.
 pub(super) const EDGES: &[(&str, &[&str])] = &[

@@ -28,7 +28,7 @@ struct Member {
     imports: BTreeSet<String>,
 }
 
-/// Compares every manifest with the table.
+/// Checks every crate's dependencies in its `Cargo.toml` against the table of allowed ones, `EDGES`.
 pub(crate) fn check(tree: &Tree, report: &mut Report) -> Result<()> {
     check_against(EDGES, tree, report)
 }

@@ -80,7 +80,7 @@ const ADAPTERS: &[&str] = &[
     "services/rds/src/offerings/versions.rs",
 ];
 
-/// Checks every file of the crates but their tests.
+/// Reports the crates' source files, except tests, that branch on the database engine without being allowed to.
 pub(crate) fn check(tree: &Tree, report: &mut Report) {
     for file in tree
         .ending(".rs")

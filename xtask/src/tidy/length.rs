@@ -49,7 +49,8 @@ fn over(file: &Source, found: usize, most: usize, unit: &str, report: &mut Repor
     }
 }
 
-/// Whether a file is a `lib.rs` or `mod.rs` under `src/`. Shared modules of integration tests do not count.
+/// Whether a file is a `lib.rs` or `mod.rs` under `src/`, and so has a lower line limit. Shared modules of integration tests do not
+/// count.
 fn is_front_page(file: &Source) -> bool {
     matches!(file.name(), "lib.rs" | "mod.rs") && file.path.contains("src/")
 }

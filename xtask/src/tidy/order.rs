@@ -1,4 +1,4 @@
-//! The order inside the service crates: a module imports only modules that stand before it.
+//! Checks the layering inside the service crates: a module may import only the modules that are listed before it.
 
 use super::report::Report;
 use super::tree::{Source, Tree};

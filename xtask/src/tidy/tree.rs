@@ -29,7 +29,7 @@ impl Source {
         self.path.ends_with(ending)
     }
 
-    /// The lines that are neither tests nor comments.
+    /// The file's lines of product code: those that are neither in tests nor comments.
     pub(crate) fn product_lines(&self) -> impl Iterator<Item = &str> {
         let is_test = self.path.contains("/tests/") || self.has_ending("tests.rs");
         let text = self.text.split("mod tests {").next().filter(|_| !is_test);
@@ -76,7 +76,7 @@ impl Tree {
         &self.files
     }
 
-    /// The files whose path has this suffix.
+    /// The repository's source files whose path ends in `ending`.
     pub(crate) fn ending<'a>(&'a self, ending: &'a str) -> impl Iterator<Item = &'a Source> {
         self.files
             .iter()

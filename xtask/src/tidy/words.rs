@@ -24,7 +24,7 @@ const NAMES: [(&str, &str); 8] = [
     ("told", "reported, event"),
 ];
 
-/// Scans every file of code; prose may speak of the words.
+/// Checks every file but Markdown for the forbidden words. Documentation may mention them.
 pub(crate) fn check(tree: &Tree, report: &mut Report) {
     for file in tree.files().iter().filter(|file| !file.has_ending(".md")) {
         for (number, line) in file.text.lines().enumerate() {

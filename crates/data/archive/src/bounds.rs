@@ -34,5 +34,5 @@ pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of one request, including its body.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
-/// Maximum attempts to create an object's metadata file while S3 reports a conflicting write.
+/// The most attempts to create an archive object's metadata file, while S3 reports a conflicting concurrent write.
 pub(crate) const CLAIMS_MAX: usize = 3;

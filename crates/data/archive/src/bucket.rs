@@ -44,7 +44,7 @@ pub struct Bucket {
 pub struct BucketServer {
     /// The S3 server's URL.
     pub endpoint: String,
-    /// The region that requests are signed for.
+    /// The AWS region in the signature of requests to this S3 server.
     pub region: String,
     /// The access key for this server.
     pub key: Credentials,

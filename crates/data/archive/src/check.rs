@@ -10,9 +10,11 @@ const FOLDER: &str = "check";
 const PROBE: &[u8] = b"Quorate checks that this bucket works, and then removes this key.";
 
 impl Archive {
-    /// Writes a small key to a bucket, reads it by ranges as a fetch does, and removes it. A folder was checked when it was opened.
+    /// Checks the archive's S3 bucket: writes a small test object, reads it by ranges as a download does, and deletes it. An
+    /// archive in a local folder was checked when it was opened.
     ///
-    /// After [`ArchiveError::Unfit`] this archive makes no objects, until a later check succeeds: nobody could restore them.
+    /// After [`ArchiveError::Unfit`] this archive stores no objects until a later check succeeds, because nobody could restore
+    /// them.
     ///
     /// # Errors
     /// [`ArchiveError::Unfit`]; or why the bucket could not be written or read.

@@ -59,7 +59,7 @@ pub struct S3Config {
     /// Lets `endpoint` be an `http` URL.
     #[serde(default)]
     pub allow_http: bool,
-    /// Prefix of every key, in the form of an object name.
+    /// The prefix of every S3 key of the archive. It has the form of an object name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prefix: Option<ObjectName>,
     /// A file in the form of AWS's `~/.aws/credentials`, whose `[default]` section is read. Without one,

@@ -10,7 +10,7 @@ use object_store::{CredentialProvider, StaticCredentialProvider};
 
 use crate::{ArchiveError, S3Config};
 
-/// An access key.
+/// An AWS access key that signs requests, such as those to the archive's S3 bucket.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
     /// The access key id.

@@ -21,11 +21,11 @@ const ENCRYPTED_VERSION: u32 = 2;
 /// An object's metadata, stored in `NAME.meta`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Description {
-    /// The id of the data file.
+    /// The id of the file that holds the archive object's bytes.
     pub(crate) data: DataId,
-    /// The data's size and checksum.
+    /// The archive object's size and checksum.
     pub(crate) info: ObjectInfo,
-    /// The id of the encryption key.
+    /// The id of the key that encrypts the archive object; none if it is unencrypted.
     pub(crate) key: Option<String>,
     /// The earlier, unencrypted data file, which a crash may have left behind.
     pub(crate) replaces: Option<DataId>,

@@ -25,23 +25,23 @@ pub enum ArchiveError {
     /// An object has this name already: objects never change.
     #[error("the archive has an object `{name}` already")]
     AlreadyThere {
-        /// The name that was wanted.
+        /// The name that the new object was to have, and that an existing object has.
         name: ObjectName,
     },
     /// The stored data is damaged, or differs from the expected content.
     #[error("the object `{name}` is damaged: expected {expected}, found {found}")]
     Corrupt {
-        /// The object.
+        /// The name of the damaged archive object.
         name: ObjectName,
-        /// The expected value.
+        /// A description of the content that the damaged object should have.
         expected: String,
-        /// The actual value.
+        /// A description of the content that the damaged object has instead.
         found: String,
     },
     /// The object is encrypted with a key that this process lacks.
     #[error("the object `{name}` is encrypted, and needs the key of its archive")]
     NoKey {
-        /// The object.
+        /// The name of the encrypted archive object.
         name: ObjectName,
     },
     /// The disk or the bucket is full.
@@ -68,10 +68,10 @@ pub enum ArchiveError {
         /// The last failure.
         detail: String,
     },
-    /// The server accepts writes, but cannot read them back correctly.
+    /// The S3 server accepts writes, but does not return the written objects correctly.
     #[error("{place} cannot keep backups: {why}")]
     Unfit {
-        /// The bucket and its server.
+        /// The S3 bucket that cannot keep backups, and its server.
         place: String,
         /// The wrong answer that the server gave.
         why: String,

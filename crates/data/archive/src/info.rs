@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 /// Size and checksum of an object's bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObjectInfo {
-    /// Bytes of the object.
+    /// The archive object's size in bytes.
     pub size_bytes: u64,
-    /// SHA-256 of these bytes.
+    /// The SHA-256 checksum of the archive object's content.
     pub sha256: Sha256Sum,
 }
 

@@ -48,7 +48,7 @@ impl Archive {
         drop(tokio::time::timeout(CONFIRMATION_WAIT, known).await);
         let owns = self.owner().borrow().owns.clone();
         if owns.is_err() {
-            // A bucket that failed its health check is the root cause, and gives the better error.
+            // If the archive's bucket failed its health check, report that: it is why the objects' ownership is unknown.
             self.check_fit()?;
         }
         owns.map_err(|detail| ArchiveError::Unreachable {

@@ -187,7 +187,7 @@ impl Archive {
     }
 }
 
-/// Where an object's bytes come from.
+/// The source of an upload's bytes: a stream, or another archive object.
 pub(crate) enum Input {
     Stream(Box<dyn Read + Send>),
     Object(Box<CheckedParts>),

@@ -6,7 +6,7 @@ use ring::digest::{Context, SHA256};
 use crate::folder::blocking;
 use crate::{ArchiveError, ObjectInfo, Sha256Sum};
 
-/// The running size and checksum of the parts so far.
+/// The running size and SHA-256 checksum of the bytes of an archive object that were processed so far.
 pub(crate) struct Summing {
     size_bytes: u64,
     sum: Context,

@@ -50,7 +50,7 @@ fn name(text: &str) -> ObjectName {
     text.parse().unwrap()
 }
 
-/// Non-repeating test data, slightly larger than two upload parts.
+/// Returns non-repeating test data that needs a multipart upload of three parts: two full ones and a short one.
 fn three_parts() -> Vec<u8> {
     (0..(2 * PART_BYTES + 12_345) as u32)
         .map(|n| (n.wrapping_mul(2_654_435_761) >> 13) as u8)
@@ -99,7 +99,7 @@ async fn the_sum_is_sha_256() {
     let stage = Stage::set();
     let source = stage.file("source", b"abc");
     let stored = stage.archive.store_file(&name("a"), &source).await.unwrap();
-    // FIPS 180-2, appendix B.1.
+    // The expected digest is the SHA-256 test vector for "abc" in FIPS 180-2, appendix B.1.
     let expected = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
     assert_eq!(stored.sha256.to_string(), expected);
 }

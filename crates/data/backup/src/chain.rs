@@ -37,7 +37,7 @@ pub struct LogRun<P> {
     pub after: P,
     /// The log position at which this folder's files end.
     pub end: P,
-    /// The number of files.
+    /// The number of archived log files in this folder.
     pub files: u64,
 }
 
@@ -46,7 +46,7 @@ pub struct LogRun<P> {
 pub struct ArchivedFile<P> {
     /// The file's folder in the archive.
     pub folder: String,
-    /// The file's sequence number in its folder.
+    /// The archived log file's sequence number in its archive folder.
     pub number: u64,
     /// The log position at which the file starts, exclusive.
     pub after: P,

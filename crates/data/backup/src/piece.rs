@@ -30,12 +30,12 @@ pub const PIECE_BYTES_MAX: u64 = 64 << 20;
 /// Why an archived WAL or binlog file (piece) could not be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum PieceError {
-    /// Reading or writing failed.
+    /// An I/O operation on a log file failed.
     #[error("cannot {doing}: {cause}")]
     Io {
         /// The operation that failed.
         doing: String,
-        /// The reason.
+        /// The underlying I/O error.
         cause: io::Error,
     },
     /// A log file was removed or replaced while it was being read.

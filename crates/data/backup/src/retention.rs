@@ -20,7 +20,7 @@ const DAY_MS: u64 = 24 * 3_600_000;
 pub struct Base<P> {
     /// The base backup's identifier.
     pub id: String,
-    /// The log position after which replay starts.
+    /// The position in the database's log after which replay starts, when this base backup is restored.
     pub place: P,
     /// The earliest time that can be restored from this base backup.
     pub at: UnixMillis,
@@ -43,7 +43,7 @@ pub fn is_base_due<P: Copy + Default + Ord>(
     {
         return false;
     }
-    // The base backup may be ahead of the archived log.
+    // A base backup counts for this chain of archived log even if it lies beyond the chain's current end.
     let has_base = bases.iter().any(|base| base.place >= chain.after());
     let Some((began, is_failed)) = newest.filter(|_| has_base) else {
         return true;
@@ -122,7 +122,7 @@ pub struct RestorePlan<P> {
     pub base: String,
     /// The log to replay. It may start before the base backup.
     pub runs: Vec<LogRun<P>>,
-    /// The Aurora volume's number of protection groups that the restore needs, as [`LogChain::groups`].
+    /// The number of protection groups that the restored Aurora volume needs. See [`LogChain::groups`].
     pub groups: u32,
 }
 
@@ -183,7 +183,7 @@ pub fn decide_restore<P: Copy + Default + Ord>(
 /// Backups that are past retention.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Expired<P> {
-    /// The identifiers of the expired base backups.
+    /// The identifiers of the base backups that are past their retention period.
     pub bases: Vec<String>,
     /// The archive folders of expired log files.
     pub folders: BTreeSet<String>,
@@ -228,8 +228,8 @@ pub fn decide_expiry<P: Copy + Default + Ord>(
     for chain in chains {
         let own_bases = || of_chain(chain, bases).filter(|base| kept.contains(base.id.as_str()));
         let lowest = own_bases().map(|base| base.place).min();
-        // If nothing was written since the base backup, a restore needs no archived log. Keep the log's last folder of files
-        // anyway: only its chain records the latest restorable time.
+        // A base backup with no later writes needs no archived log to be restored. Keep the last folder of archived log files
+        // anyway: its log chain is the only record of the latest restorable time.
         let is_restorable = own_bases().any(|base| base.at <= chain.until);
         let is_open = chain.ended.is_none();
         let last = chain.runs.len().saturating_sub(1);

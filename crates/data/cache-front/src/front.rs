@@ -25,19 +25,19 @@ const BACKLOG: i32 = 4_096;
 /// Backoff after the kernel or the engine rejects a connection, as at a connection limit.
 const CROWDED_PAUSE: Duration = Duration::from_millis(100);
 
-/// The engine's protocol.
+/// The wire protocol of the cache server behind the proxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Protocol {
     /// Redis or Valkey.
     Redis,
-    /// Redis or Valkey, where no reply may expose a write that is not yet durable.
+    /// The protocol of Redis and Valkey, for a durable cache: no reply may expose a write that is not yet durable.
     DurableRedis {
-        /// A Redis account that may run `DEBUG`.
+        /// The name of a Redis ACL user that may run `DEBUG`.
         account: String,
         /// The password of that Redis account.
         password: String,
     },
-    /// Memcached.
+    /// Memcached's protocol.
     Memcached,
 }
 

@@ -25,8 +25,8 @@ use crate::probe::{Position, Probe};
 /// Backoff after a failed attempt to confirm that writes are durable.
 const RETRY: Duration = Duration::from_millis(5);
 
-/// A replica's callback that asks its primary whether replicated writes are durable. True if the server answered as a primary:
-/// everything that it replicated before is then durable.
+/// A callback with which a cache replica asks its primary whether replicated writes are durable. True means that the server
+/// answered as a primary, so everything that it replicated earlier is durable.
 pub type Confirm = Arc<dyn Fn() -> Pin<Box<dyn Future<Output = bool> + Send>> + Send + Sync>;
 
 /// The engine's replication role, with the servers that must confirm writes before replies are released.
@@ -45,7 +45,7 @@ pub enum Duty {
         /// the offset that it confirms.
         full_copies: u64,
     },
-    /// The engine is a replica.
+    /// The cache server is a replica, and asks its primary whether writes are durable.
     Follow {
         /// The shard's epoch, which rises with each change of primary.
         epoch: u64,

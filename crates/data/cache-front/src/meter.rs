@@ -21,7 +21,7 @@ const MICROS: i128 = 1_000_000;
 pub struct Usage {
     /// ECPUs used by the clients of this cache node.
     pub ecpus: u64,
-    /// Commands that had to wait for the limit.
+    /// The number of commands that the serverless cache's ECPU limit has delayed.
     pub throttled_commands: u64,
 }
 
@@ -32,7 +32,7 @@ pub(crate) struct Cost {
     pub(crate) bytes: u64,
 }
 
-/// Counts and rate-limits ECPUs in one node of a serverless cache.
+/// Counts and rate-limits ElastiCache Processing Units (ECPUs) in one node of a serverless cache.
 #[derive(Debug, Default)]
 pub struct Meter {
     account: Mutex<Account>,
@@ -67,7 +67,7 @@ impl Budget {
 }
 
 impl Meter {
-    /// The totals so far.
+    /// The ECPUs used and the commands throttled on this cache node so far.
     #[must_use]
     pub fn usage(&self) -> Usage {
         let account = self.account();

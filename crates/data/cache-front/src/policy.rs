@@ -33,7 +33,7 @@ pub struct Serverless {
     pub id: String,
     /// The host name that cluster-mode clients are given, if their TLS handshake names none (SNI).
     pub host: String,
-    /// The main port and the reader port.
+    /// The ports of the serverless cache's main endpoint and reader endpoint.
     pub ports: [u16; 2],
     /// Whether this member is the primary.
     pub leads: bool,
@@ -56,11 +56,11 @@ pub type Logins = Arc<dyn Fn(Option<&[u8]>, &[u8], bool) -> Option<Login> + Send
 /// The credentials that the proxy sends to the engine in place of the client's.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {
-    /// The engine's user.
+    /// The user name that the proxy sends to the cache server in place of the client's.
     pub user: String,
-    /// The password that the engine gets.
+    /// The password that the proxy sends to the cache server in place of the client's.
     pub password: String,
-    /// The connection ends after this time, unless it logs in again.
+    /// The time after which the proxy closes the client's connection, unless the client logs in again.
     pub lasts: Option<Duration>,
 }
 

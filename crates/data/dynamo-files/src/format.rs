@@ -6,7 +6,7 @@ use quorate_dynamo_lang::Item;
 
 use crate::{ion, json};
 
-/// A way to write items with their types.
+/// A file encoding of DynamoDB items that keeps each attribute's type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Encoding {
     /// DynamoDB JSON.
@@ -48,7 +48,7 @@ impl Encoding {
 pub enum Format {
     /// Items with typed attributes, as exports write them.
     Typed(Encoding),
-    /// Rows.
+    /// CSV text, with one item in each row.
     Csv {
         /// The column delimiter.
         delimiter: u8,
@@ -62,7 +62,7 @@ pub enum Format {
 pub enum Compression {
     /// Uncompressed.
     None,
-    /// By gzip.
+    /// The file is compressed with gzip.
     Gzip,
     /// By zstd.
     Zstd,

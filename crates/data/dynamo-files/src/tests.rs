@@ -1,4 +1,4 @@
-//! Tests with exported, hand-saved and malformed files.
+//! Tests of parsing DynamoDB import files: exported, hand-saved and malformed ones.
 
 use std::io::{self, Cursor};
 
@@ -44,7 +44,7 @@ fn a_spreadsheets_file_is_read() {
     );
 }
 
-/// Each record's line, with its key if it is an item.
+/// Parses an import file, and lists its records as `line:id`, or as `line:-` for one that is not an item with a numeric id.
 fn keys(format: &Format, text: impl Into<Vec<u8>>) -> String {
     let displayed = read(format, text).into_iter().map(|(line, item)| {
         match item.as_ref().map(|item| &item["id"]) {

@@ -24,7 +24,7 @@ pub enum MemberState {
     Gone,
 }
 
-/// One region's replica.
+/// One region's replica of a global table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// The replica's region.
@@ -33,7 +33,7 @@ pub struct Member {
     pub state: MemberState,
     /// Whether the member is a witness, which votes but serves no requests.
     pub is_witness: bool,
-    /// Whether this region's table is deleted once it has left the global table.
+    /// Whether the replica's table is deleted once the replica has left the global table.
     pub deletes: bool,
 }
 

@@ -20,7 +20,7 @@ pub enum ReplicationError {
     /// The replication operation certainly did not take effect.
     #[error("{0}")]
     Unavailable(String),
-    /// The outcome is unknown.
+    /// The replication operation may or may not have taken effect.
     #[error("{0}")]
     Unknown(String),
 }
@@ -109,7 +109,7 @@ pub trait Leader: Sync {
         hold: Option<Hold>,
     ) -> impl Future<Output = Result<bool, ReplicationError>> + Send;
 
-    /// Sends an RPC to another region, with a timeout.
+    /// Sends a global table's replication request to its replica in another region, with a timeout.
     fn ask(
         &self,
         to: MemberId,
@@ -128,7 +128,7 @@ pub(crate) async fn carry_out(
         .ok_or_else(|| ReplicationError::unavailable("leadership changed meanwhile"))
 }
 
-/// Waits until something holds for the partition's state.
+/// Waits until the predicate `holds` is true of the partition's local state.
 pub(crate) async fn until(
     leader: &impl Leader,
     holds: impl Fn(&Partition) -> Result<bool, ReplicationError>,

@@ -4,21 +4,21 @@ use serde::{Deserialize, Serialize};
 
 use quorate_dynamo_store::{Ballot, ItemKey, KeyPage, Span, Version};
 
-/// A request to another region.
+/// A replication request from a global table's partition to another region.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Ask {
     /// Asks the region to apply these item versions, where they win conflict resolution. Each item appears at most once.
     Take(Vec<Version>),
     /// A Paxos accept request: the ballot of the item version being modified, and the proposed new version.
     Accept(Ballot, Version),
-    /// Requests the recent Paxos ballots of this key range, which the caller may not have seen.
+    /// Asks the other region for its recent Paxos ballots in this key range. The caller may not have seen them.
     Recent(Span),
 }
 
 /// A reply from another region.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Reply {
-    /// The item versions were applied, except those of these keys.
+    /// The other region applied the item versions that it was sent, except those of these keys, which the sender must retry.
     Left(Vec<ItemKey>),
     /// The Paxos proposal is accepted.
     Accepted,

@@ -59,7 +59,7 @@ pub(crate) async fn admit(
     }
     let register = partition.register(&offer.key)?;
     if register.promised >= offer.lineage.ballot {
-        // No need to wait: a proposal at or below the promised ballot will not be newly accepted.
+        // Do not wait for the item's preceding write: a Paxos proposal at or below the promised ballot will not be newly accepted.
         return Ok(());
     }
     // A Paxos proposal proves that the item version that it modifies was chosen, so apply that version at once. Consecutive writes
@@ -71,7 +71,7 @@ pub(crate) async fn admit(
     await_turn(leader, offer).await
 }
 
-/// Applies a version that Paxos has chosen. False if its ballot is no longer the promised one.
+/// Stores the item version that Paxos has chosen. Returns false if its ballot is no longer the one that this region has promised.
 pub(crate) async fn make_item(
     leader: &impl Leader,
     version: Version,

@@ -12,7 +12,7 @@ use crate::messages::{Ask, Reply};
 use crate::order::{PATIENCE, admit, comes_in_turn};
 use crate::standing::{ProgressRequest, ReplicationProgress};
 
-/// One region's replica of a global table, as any of its nodes reaches it.
+/// The interface through which any node of a region reaches the partitions of that region's global table replica.
 pub trait Table: Sync {
     /// The partition that is believed to own a hash position.
     fn partition_at(&self, position: u64) -> Option<PartitionId>;

@@ -18,7 +18,7 @@ pub struct ProgressRequest {
     pub revision: u64,
     /// The global table's replication configuration: its regions and consistency mode.
     pub plan: Plan,
-    /// The partition advances its clock to at least this value.
+    /// The partition advances its hybrid logical clock to at least this timestamp.
     pub clock: Time,
     /// Every region has received every write with a timestamp below this.
     pub horizon: Time,
@@ -33,12 +33,12 @@ pub struct ReplicationProgress {
     pub delivered: Time,
     /// The peer regions whose initial copy of the items is incomplete.
     pub filling: BTreeSet<MemberId>,
-    /// Whether nothing remains to be sent to any peer.
+    /// Whether no write of the global table remains to be replicated to any peer region.
     pub is_drained: bool,
 }
 
-/// Applies the replication plan, clock and tombstone horizon to the partition that owns a hash position. Returns its replication
-/// progress and its last position.
+/// Gives the request's replication configuration, clock and tombstone horizon to the global table partition that owns a hash
+/// position. Returns that partition's replication progress, and the last hash position of its range.
 ///
 /// # Errors
 /// When another partition owns the hash position, or the partition has no quorum.
@@ -61,8 +61,8 @@ pub async fn standing(
         )
         .await?;
     }
-    // Read the transaction locks, then the replication queue, then the hash range. So a transaction that commits meanwhile shows
-    // in the queue, and a half that splits off is polled separately.
+    // Read the transaction locks first, then the replication queue, then the partition's hash range. A transaction that commits
+    // between the reads is then seen in the queue. If the partition splits between them, the caller polls the new half separately.
     let is_locked = partition.stats().locks > 0;
     let sharing = partition.sharing();
     let range = partition.spec().range;
@@ -76,8 +76,8 @@ pub async fn standing(
         .map(|(member, _)| *member)
         .collect();
     let is_sent = sharing.needed() == sharing.next;
-    // The replication queue may lack writes while a peer's initial copy runs, or while this replica leaves but keeps its table.
-    // Such a replica stops queueing writes, yet a later copy may carry them.
+    // The replication queue is incomplete in two cases. A peer region's initial copy of the items may still be running. Or this
+    // region is leaving the global table but keeps its table: it queues no more writes, yet a later copy may carry them.
     let is_all_queued = filling.is_empty() && sharing.plan.stance != Stance::Apart;
     let delivered = match (is_all_queued, is_sent) {
         (true, true) => Some(sharing.clock.next()),

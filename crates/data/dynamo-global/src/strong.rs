@@ -25,14 +25,14 @@ const WRITER_GRACE: Duration = Duration::from_millis(20);
 pub enum Written {
     /// The write is committed in two regions.
     Done(Box<WriteAnswer>),
-    /// The write is rejected against the item's newest version, as by a failed condition.
+    /// The write was evaluated against the item's newest version and rejected, for example because its condition failed.
     Refused(WriteError),
     /// Another region wrote the item at the same time. This write is not made, and never will be.
     Conflict,
 }
 
-/// The Paxos proposals made for one client write, each with the response to return if it is chosen. Another region may complete any
-/// of them, but one at most.
+/// The Paxos proposals that this region made for one client write, each with the client's response if it is chosen. Another region
+/// may complete any of these proposals, but at most one is chosen.
 #[derive(Default)]
 struct Offers {
     answers: BTreeMap<Ballot, WriteAnswer>,
@@ -115,8 +115,8 @@ async fn write_in_rounds(
         let written = match offers.within(&version.lineage)? {
             Some(done) => Some(done),
             None => match partition.evaluate_from(&version, leader.now_ms(), op, &turn) {
-                // The item version that this write modifies is accepted but not yet committed. Commit it first, or it would appear
-                // in no region's stream.
+                // Paxos has accepted the item version that this write would modify, but has not committed it. Commit that version
+                // first, or it would appear in no region's DynamoDB stream.
                 Ok(_) if !is_item => None,
                 Ok((image, answer)) => {
                     offers.answers.insert(ballot, answer.clone());
@@ -204,7 +204,7 @@ fn has_reached(
     Ok(partition.register(key)?.chosen.ballot >= ballot)
 }
 
-/// Completes a Paxos round whose proposer may be gone, by proposing the latest version unchanged.
+/// Completes an item's Paxos round whose proposing region may be gone, by proposing the item's latest version unchanged.
 pub(crate) async fn finish(
     leader: &impl Leader,
     key: &ItemKey,

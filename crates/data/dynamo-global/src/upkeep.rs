@@ -40,10 +40,11 @@ pub fn has_work(sharing: &Sharing) -> bool {
     !sharing.peers.is_empty() || sharing.has_waste()
 }
 
-/// Replicates to all peers and purges obsolete rows, until the plan or the leader changes.
+/// Replicates a partition's writes to the global table's other regions, and purges obsolete rows. Returns when the replication
+/// configuration or the partition's leader changes.
 ///
 /// # Errors
-/// When the partition has split or has no quorum. The next call goes on from its state.
+/// When the partition has split or has no quorum. The next call resumes from the partition's state.
 pub async fn keep(leader: &impl Leader, progress: &Progress) -> Result<(), ReplicationError> {
     let began = leader.partition().sharing();
     let is_same = || {

@@ -31,7 +31,8 @@ pub enum JsonError {
     /// AWS answers `ValidationException`.
     #[error(transparent)]
     Validation(#[from] ValidationError),
-    /// Invalid JSON, or the wrong shape for the request. The text is serde's and is only logged: AWS returns no message.
+    /// The text is invalid JSON, or has the wrong shape for the request. Holds serde's error message, which is only logged: AWS
+    /// returns no message for this error.
     #[error("{0}")]
     Syntax(String),
 }

@@ -56,7 +56,7 @@ impl ScalarType {
 }
 
 impl KeySchema {
-    /// The schema of a table.
+    /// Builds a table's key schema from the name and type of its partition (hash) key and of its optional sort (range) key.
     #[must_use]
     pub fn of(hash: (&str, ScalarType), range: Option<(&str, ScalarType)>) -> KeySchema {
         let owned = |(name, kind): (&str, ScalarType)| (name.to_owned(), kind);

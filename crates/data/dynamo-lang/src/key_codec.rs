@@ -15,7 +15,8 @@ use crate::value::{AttributeValue, ScalarType};
 const NEGATIVE: u8 = 1;
 const ZERO: u8 = 2;
 const POSITIVE: u8 = 3;
-/// Added to the exponent of the first digit, which then fits one byte: -130 is 0, 125 is 255.
+/// The bias added to the decimal exponent of a number's first digit, so that it fits one byte. Exponent -130 becomes 0, and 125
+/// becomes 255.
 const BIAS: i32 = 130;
 /// Pairs of digits in the longest number.
 const PAIRS_MAX: usize = 19;

@@ -20,13 +20,13 @@ pub struct Number {
     exponent: i16,
 }
 
-/// Why a text is no number, or a result cannot be held. The words are AWS's.
+/// Why a string or an arithmetic result is not a valid DynamoDB number. The messages are AWS's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NumberError {
-    /// No decimal number at all.
+    /// The string is not a decimal number.
     #[error("The parameter cannot be converted to a numeric value")]
     NotANumber,
-    /// More than 38 significant digits.
+    /// The number has more than 38 significant digits.
     #[error("Attempting to store more than 38 significant digits in a Number")]
     TooPrecise,
     /// Above 9.99…E+125.
@@ -34,7 +34,7 @@ pub enum NumberError {
         "Number overflow. Attempting to store a number with magnitude larger than supported range"
     )]
     Overflow,
-    /// Below 1E-130.
+    /// The number's magnitude is below 1E-130, DynamoDB's minimum.
     #[error(
         "Number underflow. Attempting to store a number with magnitude smaller than supported range"
     )]
@@ -83,7 +83,7 @@ impl Number {
         Ok(Number { digits, exponent })
     }
 
-    /// The normalised digits, with the sign; at most 38.
+    /// The number's significand: at most 38 digits, with the sign and without trailing zeros.
     #[must_use]
     pub fn digits(&self) -> i128 {
         self.digits
@@ -95,7 +95,7 @@ impl Number {
         self.exponent
     }
 
-    /// Decimal exponent of the first digit; 0 for zero.
+    /// The decimal exponent of the number's first digit; 0 if the number is zero.
     #[must_use]
     pub fn magnitude(&self) -> i32 {
         let count = i32::try_from(digit_count(self.digits)).expect("at most 38");
@@ -224,7 +224,7 @@ impl Ord for Number {
     }
 }
 
-/// The digits, filled with zeros up to 38 of them.
+/// Pads a number's significand with trailing zeros to 38 digits.
 fn aligned(digits: i128) -> i128 {
     digits * 10_i128.pow(DIGITS_MAX - digit_count(digits))
 }
@@ -236,7 +236,7 @@ impl PartialOrd for Number {
 }
 
 impl fmt::Display for Number {
-    /// As DynamoDB answers: plain digits, never an exponent.
+    /// Formats the number as DynamoDB does: in plain digits, never with an exponent.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.digits < 0 { "-" } else { "" };
         let digits = self.digits.unsigned_abs().to_string();

@@ -31,12 +31,12 @@ pub enum PathStep {
     Index(usize),
 }
 
-/// Where in an item something is: `attribute`, then steps inwards. Placeholders are already replaced.
+/// A document path in an item: a top-level attribute, followed by map keys and list indexes. Placeholders are already replaced.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Path {
-    /// The top-level attribute.
+    /// The name of the top-level attribute at which the document path begins.
     pub attribute: String,
-    /// The steps into it.
+    /// The map keys and list indexes that follow the top-level attribute.
     pub steps: Vec<PathStep>,
 }
 

@@ -16,7 +16,7 @@ pub enum ScalarType {
     S,
     /// A number.
     N,
-    /// Bytes.
+    /// The binary type.
     B,
 }
 
@@ -35,18 +35,18 @@ pub enum AttributeValue {
     NS(BTreeSet<Number>),
     /// A set of byte strings, not empty.
     BS(BTreeSet<Vec<u8>>),
-    /// A truth value.
+    /// A Boolean.
     Bool(bool),
-    /// Null.
+    /// DynamoDB's `NULL` value.
     Null,
     /// A list.
     L(Vec<AttributeValue>),
-    /// A map.
+    /// A map from names to nested values.
     M(BTreeMap<String, AttributeValue>),
 }
 
 impl AttributeValue {
-    /// The type's name on the wire, as in `NS`.
+    /// DynamoDB's descriptor of this value's type, as in `NS`.
     #[must_use]
     pub fn type_name(&self) -> &'static str {
         match self {

@@ -12,7 +12,7 @@ use fjall::{AbstractTree, Slice};
 use crate::error::StoreError;
 use crate::partition::Shared;
 
-/// Below this number, tombstones are ignored: they cost a read next to nothing.
+/// A count of tombstones (deleted rows) below this is ignored, because so few hardly slow a read.
 const FEW: u64 = 1_000;
 /// A large store is compacted to reclaim space once at least one in `DEAD_SHARE` rows is a tombstone.
 const DEAD_SHARE: u64 = 4;
@@ -80,7 +80,7 @@ impl Shared {
         Ok(fence)
     }
 
-    /// Whether a major compaction is worth its cost.
+    /// Whether the item store has enough tombstones (deleted rows) that a major compaction is worth its cost.
     pub(crate) fn has_much_waste(&self) -> bool {
         let tree = &self.rows.raw().tree;
         let in_memory = self

@@ -43,9 +43,11 @@ pub enum Effect {
         /// The GSI updates whose rows belong to the receiving partition.
         entries: Vec<OutboxEntry>,
     },
-    /// Makes a GSI partition reject this base partition's batches from a lower generation, that is, from before its split.
+    /// Makes a GSI partition reject the updates that a base table partition sent before it split. Those carry a lower split
+    /// generation than `source`.
     Fence {
-        /// The base table partition, and the lowest split generation from which its GSI updates are still accepted.
+        /// The base table partition that sends the GSI updates, and the lowest split generation of it that the GSI partition still
+        /// accepts.
         source: SourceId,
     },
     /// Splits the partition: the upper part of its hash range goes to a new partition.
@@ -54,14 +56,14 @@ pub enum Effect {
         at: u64,
         /// The new partition, which takes the upper part.
         right: PartitionId,
-        /// The new partition's item count, as the leader measured it.
+        /// The number of items in the partition that the split creates, as the leader measured it.
         right_items: u64,
         /// The new partition's size in bytes.
         right_bytes: u64,
     },
-    /// Sets the GSIs and the TTL attribute. Refused while a transaction is prepared.
+    /// Sets the partition's list of GSIs and its TTL attribute. It is refused while a transaction is prepared on the partition.
     SetIndexes {
-        /// All global indexes.
+        /// The table's complete list of GSIs, which replaces the partition's list.
         global_indexes: Vec<GlobalIndex>,
         /// The TTL attribute.
         ttl_attribute: Option<String>,
@@ -86,7 +88,7 @@ pub enum Effect {
     SetTaps {
         /// All streams and backups of the table.
         taps: Taps,
-        /// A lower bound for the timestamps of later writes.
+        /// A lower bound for the timestamps of the partition's later writes, in Unix milliseconds.
         clock_ms: u64,
     },
     /// Trims some of the change log entries that no stream or backup needs.
@@ -102,7 +104,7 @@ pub enum Effect {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteEffect {
     pub(crate) key: Bytes,
-    /// The stored item; none for a delete.
+    /// The encoded item as it is stored after the write; none for a delete.
     pub(crate) image: Option<Bytes>,
     pub(crate) version: u64,
     /// The revision of the partition's index definitions when the write was evaluated.
@@ -111,9 +113,9 @@ pub struct WriteEffect {
     pub(crate) new_bytes: u32,
     /// The change in the item collection's size, in bytes.
     pub(crate) collection_delta: i64,
-    /// Local indexes whose rows change.
+    /// The changes that the write makes to rows of LSIs.
     pub(crate) local: Vec<RowChange>,
-    /// Global indexes whose rows change.
+    /// The changes that the write makes to rows of GSIs.
     pub(crate) global: Vec<RowChange>,
     pub(crate) old_expiry: Option<u64>,
     /// Whether this is a TTL deletion.
@@ -130,9 +132,9 @@ impl WriteEffect {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RowChange {
     pub(crate) index: u16,
-    /// The index row to delete.
+    /// The key of the item's old row in the index, if the write deletes that row.
     pub(crate) gone: Option<Bytes>,
-    /// Whether the item's new image is written to the index.
+    /// Whether the write stores a row for the item's new content in the index.
     pub(crate) put: bool,
 }
 
@@ -148,7 +150,7 @@ pub struct PrepareEffect {
 pub(crate) struct TxnRecord {
     pub(crate) at_ms: u64,
     pub(crate) writes: Vec<WriteEffect>,
-    /// Locked keys: those that are written and those that are only checked.
+    /// The keys of the items that the transaction locks, both those that it writes and those that it only checks.
     pub(crate) keys: Vec<Bytes>,
 }
 
@@ -212,9 +214,9 @@ impl Effect {
 pub enum Outcome {
     /// The log entry was applied.
     Applied,
-    /// The log entry had nothing left to change.
+    /// The Raft log entry changed nothing, because the partition had nothing left for it to change.
     Ignored,
-    /// A key is not in the range any more: the caller routes the request again.
+    /// An item's key is no longer in this partition's hash range. The caller must route the request again.
     WrongPartition,
     /// The indexes changed after the write was evaluated: the caller evaluates again.
     Stale,
@@ -229,7 +231,7 @@ impl Outcome {
         postcard::to_stdvec(self).expect("plain data")
     }
 
-    /// Reads an element of what `apply` returned.
+    /// Decodes the outcome of one Raft log entry, from one of the byte strings that `Partition::apply` returned.
     ///
     /// # Errors
     /// When the bytes are not a valid outcome.

@@ -1,4 +1,4 @@
-//! The errors of a store.
+//! The errors of a node's store of DynamoDB partitions.
 
 use quorate_dynamo_lang::{Item, ValidationError};
 
@@ -16,13 +16,13 @@ pub enum StoreError {
     /// Bytes on disk, in a Raft log entry or in a snapshot are corrupt, or in a format that this build does not write.
     #[error("damaged: {0}")]
     Damaged(&'static str),
-    /// An earlier failure stopped this partition.
+    /// The partition serves nothing, because an earlier failure has stopped it.
     #[error("the partition was stopped by an earlier failure")]
     Poisoned,
     /// A snapshot install was interrupted: the partition has no state and waits for another snapshot.
     #[error("the partition is being loaded")]
     Loading,
-    /// Another partition of the table on this node holds part of the range.
+    /// The partition's hash range overlaps that of another partition of the same table on this node.
     #[error("the range overlaps that of another partition of the table")]
     Overlap,
     /// There is another partition with this id.
@@ -59,7 +59,7 @@ pub enum ReadError {
     Store(#[from] StoreError),
 }
 
-/// Why a write was not evaluated.
+/// Why a partition rejected an item write when it evaluated it.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
     /// The condition is false for the current item.

@@ -19,7 +19,7 @@ use crate::record::{self, Record};
 use crate::spec::{ItemKey, PartitionKind, PartitionSpec, TxnId};
 use crate::write::{Evaluated, IndexUnits, WriteAnswer, WriteOp};
 
-/// Bytes of a write unit.
+/// The bytes that one DynamoDB write capacity unit covers.
 const UNIT_BYTES: usize = 1_024;
 
 impl Partition {

@@ -20,7 +20,7 @@ pub(crate) struct Image {
     pub(crate) epoch: u64,
     /// The revision of the index definitions when the in-flight write was evaluated.
     pub(crate) revision: u32,
-    /// The stored item; none when it will be gone.
+    /// The encoded item after the in-flight write; none if the item will not exist then.
     pub(crate) stored: Option<Bytes>,
 }
 

@@ -39,7 +39,7 @@ pub struct Latch {
     entries: Vec<Entry>,
 }
 
-/// A holder's or waiter's reference to a key's mutex.
+/// A reference to the mutex that latches an item's key, kept by a request that holds the latch or waits for it.
 #[derive(Debug)]
 struct Entry {
     hash: u64,

@@ -16,7 +16,7 @@ pub struct Limits {
     pub collection_bytes_max: u64,
     /// The most bytes that one page reads; the first item is read whatever its size.
     pub page_bytes_max: u64,
-    /// About how many deleted rows one page walks over before it ends.
+    /// The approximate number of tombstones (deleted rows) that a query or scan skips before it ends its result page.
     pub page_dead_rows: usize,
     /// The most items that go to another region at once.
     pub shared_page_items: usize,

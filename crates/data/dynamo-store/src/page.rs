@@ -41,11 +41,11 @@ pub struct Wanted {
     pub projection: Option<Projection>,
     /// Whether to return only the count of items.
     pub count_only: bool,
-    /// For a local index: read the whole items from the table.
+    /// Whether a read of an LSI fetches the full items from the base table.
     pub whole_items: bool,
 }
 
-/// Part of a query's or a scan's answer.
+/// One page of the results of a DynamoDB query or scan.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Page {
     /// The page's items; empty if the request asks only for the count.
@@ -145,7 +145,7 @@ pub(crate) fn start_row(
     Ok(layout::row(spec.table, space_of(spec, index)?, &key))
 }
 
-/// Reads rows into a page.
+/// Reads a partition's rows into one page of a query's or scan's results.
 pub(crate) struct Reader<'a> {
     pub(crate) inner: &'a Inner,
     pub(crate) state: &'a State,

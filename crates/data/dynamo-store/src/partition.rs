@@ -24,7 +24,7 @@ use crate::spec::{ItemKey, PartitionId, PartitionSpec, SourceId, TxnId};
 use crate::store::Registry;
 use crate::write::Evaluated;
 
-/// The database that all partitions of a node share.
+/// The local key-value database that all DynamoDB partitions of a node share.
 #[derive(Clone)]
 pub(crate) struct Shared {
     pub(crate) db: Database,
@@ -33,7 +33,7 @@ pub(crate) struct Shared {
     pub(crate) dead: Arc<DeadRows>,
 }
 
-/// Partition metadata that rarely changes.
+/// The metadata of a DynamoDB partition that rarely changes, such as its schema and index definitions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Described {
     pub(crate) spec: PartitionSpec,
@@ -74,7 +74,7 @@ pub(crate) struct Head {
     /// The change log's metadata. It is stored in its own row, which exists only once the table has had a stream or a backup.
     #[serde(skip)]
     pub(crate) log: ChangeLog,
-    /// The global table state. It has its own row, which exists only for a global table.
+    /// The partition's cross-region replication state. It has its own row, which exists only for a global table.
     #[serde(skip)]
     pub(crate) sharing: Sharing,
 }
@@ -133,7 +133,7 @@ pub(crate) struct Inner {
     poisoned: AtomicBool,
 }
 
-/// How much a partition holds.
+/// The size of a DynamoDB partition: its items, bytes, queued GSI updates and locked keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartitionStats {
     /// The number of items or index rows. Approximate after a split, since each half starts from an earlier measurement.
@@ -149,7 +149,7 @@ pub struct PartitionStats {
 /// A consistent read of one key.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ReadItem {
-    /// The item.
+    /// The item that was read; none if the key has no item.
     pub item: Option<Item>,
     /// The item's version; 0 if there is no item. The upper 48 bits are the writer's clock in milliseconds.
     pub version: u64,
@@ -194,7 +194,7 @@ impl Partition {
         self.inner.state().described.spec.clone()
     }
 
-    /// The id under which this partition sends entries to GSIs.
+    /// The sender id with which this partition sends updates to global secondary indexes (GSIs).
     #[must_use]
     pub fn source(&self) -> SourceId {
         SourceId {
@@ -388,7 +388,7 @@ impl Inner {
         })
     }
 
-    /// Converts the result of a database lookup to bytes.
+    /// Passes on the result of a lookup in the key-value database. An error stops the partition for good.
     pub(crate) fn found(
         &self,
         answer: fjall::Result<Option<Vec<u8>>>,

@@ -14,7 +14,7 @@ use crate::page::{self, IndexRef, Page, Reader, Wanted};
 use crate::partition::Partition;
 use crate::spec::{PartitionSpec, position_of};
 
-/// A query of one page.
+/// The parameters for reading one page of a DynamoDB `Query` from a partition.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct QueryPlan {
     /// The table or LSI to read.
@@ -25,7 +25,7 @@ pub struct QueryPlan {
     pub forward: bool,
     /// The exclusive start key: the previous page's `last`.
     pub start: Option<Item>,
-    /// The limits, filter and projection.
+    /// The query's page limits, filter and projection.
     pub wanted: Wanted,
 }
 

@@ -45,7 +45,7 @@ pub(crate) fn for_each(
     Ok(())
 }
 
-/// Removes every row of the range.
+/// Deletes all of a table's rows in this hash range from the node's store, in batches.
 pub(crate) fn remove_range(
     shared: &Shared,
     spec: &PartitionSpec,

@@ -1,4 +1,4 @@
-//! The bytes of what is stored: a format byte, then postcard.
+//! The encoding of a DynamoDB partition's stored values: a format byte, then the value serialized with postcard.
 
 use quorate_dynamo_lang::Item;
 use serde::de::DeserializeOwned;
@@ -6,17 +6,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::StoreError;
 
-/// Version of every value's encoding.
+/// The format version, which is the first byte of every value that a partition stores.
 const FORMAT: u8 = 1;
 
-/// An item as it is stored.
+/// A DynamoDB item as its partition stores it, with its version and size.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Record {
     /// The item's version, which grows with each write. The upper 48 bits are the writer's clock in milliseconds.
     pub(crate) version: u64,
     /// The item's size by DynamoDB's rules.
     pub(crate) bytes: u32,
-    /// The item.
+    /// The item's attributes.
     pub(crate) item: Item,
 }
 

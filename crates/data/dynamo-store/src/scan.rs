@@ -18,7 +18,7 @@ pub struct ScanPlan {
     pub range: HashRange,
     /// The exclusive start key: the previous page's `last`. It may lie before the range.
     pub start: Option<Item>,
-    /// The limits, filter and projection.
+    /// The scan's limits, filter and projection.
     pub wanted: Wanted,
 }
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PartitionId(pub u64);
 
-/// Names a table's rows, or a global index's, in a store; never used again for another.
+/// The id under which a node's store keeps the rows of one table or GSI. It is never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TableKey(pub u64);
 
@@ -21,7 +21,7 @@ pub struct TxnId(pub u128);
 /// Identifies a base table partition as the sender of GSI updates. Each split of the partition increments the generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SourceId {
-    /// The partition.
+    /// The base table partition that sends the GSI updates.
     pub partition: PartitionId,
     /// The number of splits that the partition and its ancestors have undergone.
     pub generation: u32,
@@ -89,7 +89,7 @@ pub struct GlobalIndex {
     pub id: u16,
     /// The GSI's key schema.
     pub schema: KeySchema,
-    /// The projected attributes.
+    /// The item attributes that the GSI's rows hold.
     pub projection: IndexProjection,
 }
 
@@ -98,7 +98,7 @@ pub struct GlobalIndex {
 pub enum PartitionKind {
     /// A table's items.
     Base,
-    /// A global index's rows.
+    /// The partition holds the rows of a GSI.
     IndexOf {
         /// The base table's key schema. Each GSI row's storage key ends with the item's primary key.
         base: KeySchema,
@@ -148,7 +148,7 @@ pub(crate) fn position_of(key: &[u8]) -> Option<u64> {
 }
 
 impl PartitionSpec {
-    /// The key of the item's row; nothing when a key attribute is absent or of another type.
+    /// Returns the storage key of an item's row in this partition. None if a key attribute is absent or has the wrong type.
     #[must_use]
     pub fn item_key(&self, item: &Item) -> Option<ItemKey> {
         let base = match &self.kind {
@@ -167,7 +167,7 @@ impl PartitionSpec {
         self.check_item(item, item_bytes(item), false)
     }
 
-    /// Checks the keys of indexes, and the size.
+    /// Validates an item's size, and its values for the key attributes of the table's indexes.
     pub(crate) fn check_item(
         &self,
         item: &Item,

@@ -24,7 +24,7 @@ use crate::record;
 use crate::sharing::Sharing;
 use crate::spec::{PartitionId, PartitionSpec};
 
-/// The partitions that are open.
+/// The DynamoDB partitions that are open in this node's store, by id.
 #[derive(Default)]
 pub(crate) struct Registry {
     partitions: Mutex<BTreeMap<PartitionId, Partition>>,
@@ -39,7 +39,7 @@ impl Registry {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Opens a partition; one that is open already stays as it is.
+    /// Registers a partition as open in this node's store, and returns it. A partition that is already open is returned unchanged.
     pub(crate) fn add(
         self: &Arc<Registry>,
         shared: &Shared,
@@ -75,7 +75,7 @@ impl Store {
         Store::open_with(folder, &Cipher::ephemeral(), Limits::default())
     }
 
-    /// As `open`, with a key and limits.
+    /// Opens the node's item store as `open` does, with this encryption key and these limits.
     ///
     /// # Errors
     /// As `open`.
@@ -120,7 +120,7 @@ impl Store {
         Ok(())
     }
 
-    /// The partition, when this node has a replica of it.
+    /// Looks up this node's replica of a partition; none if the node has none.
     ///
     /// # Errors
     /// Never fails.

@@ -17,7 +17,7 @@ use crate::spec::{TxnId, position_of};
 use crate::work::Work;
 use crate::write::{WriteAnswer, WriteOp};
 
-/// A transaction's operations on this partition, evaluated.
+/// The result of evaluating a transaction's operations on one partition, in the prepare phase of two-phase commit.
 #[derive(Debug)]
 pub struct Prepared {
     /// The Raft log entry to propose. The in-memory key latch may be released once it is applied, because the transaction's stored
@@ -27,22 +27,23 @@ pub struct Prepared {
     pub answers: Vec<WriteAnswer>,
 }
 
-/// A prepared transaction.
+/// A transaction that is prepared on this partition, and holds locks on its items until it commits or aborts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lock {
     /// The transaction's id.
     pub txn: TxnId,
-    /// When it was prepared.
+    /// When the transaction was prepared on this partition, in Unix milliseconds.
     pub at_ms: u64,
     /// The number of keys that the transaction has locked in this partition.
     pub keys: usize,
 }
 
 impl Partition {
-    /// Evaluates a transaction's operations, no two of one key.
+    /// Evaluates a transaction's operations on this partition, for the prepare phase of two-phase commit. Each operation must have
+    /// a different key.
     ///
     /// # Errors
-    /// One slot for each operation, with the error of those that are refused.
+    /// A list with one element for each operation: its error if it was refused, else none.
     pub fn prepare(
         &self,
         now_ms: u64,

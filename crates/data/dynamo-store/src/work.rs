@@ -64,7 +64,8 @@ impl<'a> Work<'a> {
         self.rows.insert(row, None);
     }
 
-    /// The first `limit` rows from `from` up to `to`, which is not included.
+    /// Reads the first `limit` rows from the key `from` up to `to`, exclusive. The result includes this write batch's staged
+    /// writes.
     pub(crate) fn range(
         &self,
         from: &[u8],
@@ -92,7 +93,7 @@ impl<'a> Work<'a> {
         Ok(found)
     }
 
-    /// All rows that start with `prefix`.
+    /// Reads all rows whose keys start with `prefix`, including this write batch's staged writes.
     pub(crate) fn prefix(&self, prefix: &[u8]) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, StoreError> {
         self.range(prefix, &layout::after(prefix), usize::MAX)
     }

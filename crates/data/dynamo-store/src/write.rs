@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
 
-/// A write of one item.
+/// A client's write operation on one DynamoDB item.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum WriteOp {
     /// Creates or replaces the item.
@@ -82,7 +82,7 @@ impl WriteOp {
 pub struct Evaluated {
     /// The entry to propose to the Raft log; none if the write changes nothing.
     pub effect: Option<Vec<u8>>,
-    /// The response. It is sent once the write's Raft log entry is applied, or at once if there is none.
+    /// The response for the client. It is sent once the write's Raft log entry is applied, or at once if the write needs no entry.
     pub answer: WriteAnswer,
     /// The revision of the index definitions that the write was evaluated with, and the item after the write. None when nothing
     /// changes.
@@ -92,7 +92,7 @@ pub struct Evaluated {
 /// A write's full result, from which the caller returns the requested parts.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct WriteAnswer {
-    /// The item before.
+    /// The item as it was before the write.
     pub old: Option<Item>,
     /// The item after an update. It is omitted for a put, whose caller already has it.
     pub new: Option<Item>,

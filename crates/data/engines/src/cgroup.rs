@@ -18,7 +18,7 @@ pub use parent::{Unlimited, enable_limits};
 pub struct Limits {
     /// The CPU limit, as a number of CPUs such as 2.0.
     pub cpu: Option<f64>,
-    /// Bytes of memory.
+    /// The engine's memory limit, in bytes.
     pub memory_bytes: Option<u64>,
 }
 
@@ -64,7 +64,7 @@ fn apply(parent: &Path, leaf: &Path, limits: &Limits) -> Result<(), Unlimited> {
         return Ok(());
     }
     parent::enable(parent)?;
-    // Reset the limit: an earlier engine may have left this cgroup with another value.
+    // Reset `memory.high`: an earlier engine may have left this cgroup with another value.
     fs::write(leaf.join("memory.high"), "max")?;
     if let Some(cpu) = limits.cpu {
         fs::write(leaf.join("cpu.max"), cpu_max(cpu))?;

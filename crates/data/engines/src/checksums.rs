@@ -16,7 +16,7 @@ pub struct Checksums {
     pub parts: Vec<Part>,
     /// Tables that could not be read, as they were locked or took too long.
     pub unread: BTreeSet<String>,
-    /// Whether this checksum pass began with the first table, instead of resuming an earlier pass.
+    /// Whether this checksum pass began with the database's first table, instead of where an earlier pass stopped.
     pub is_from_start: bool,
     /// Where the next checksum pass resumes; none once the last table was read.
     pub next: Option<Rotation>,
@@ -31,9 +31,10 @@ pub struct Part {
     pub table: String,
     /// A query that returns one text value.
     pub query: String,
-    /// The query's result.
+    /// The result of the checksum query on the source server.
     pub answer: String,
-    /// False if a change close to the snapshot may make a correct restore give another result.
+    /// Whether a correct restore must reproduce this checksum. False if a change made around the time of the checksum's snapshot
+    /// may alter it.
     pub is_certain: bool,
 }
 
@@ -48,7 +49,7 @@ pub struct Rotation {
     pub from: Option<String>,
 }
 
-/// The result of comparing a restored database's table checksums with those of its source.
+/// The result of verifying a restored database, by comparing its table checksums with those of its source.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Comparison {
     /// The number of tables whose checksums match, for the ranges that were read.
@@ -68,7 +69,8 @@ impl Part {
 }
 
 impl Checksums {
-    /// Compares the checksums with a restored copy's results, one for each query: none where the copy rejected the query.
+    /// Compares these checksums with a restored database's results for the same queries. `answers` has one result for each query,
+    /// or none where the restored server rejected it.
     pub fn compare(&self, answers: &[Option<String>]) -> Comparison {
         assert_eq!(answers.len(), self.parts.len(), "each part is answered");
         let mut different = BTreeSet::new();

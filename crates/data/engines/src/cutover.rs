@@ -1,4 +1,5 @@
-//! The operations that move writes from one database to another: of blue/green deployments and of global clusters.
+//! The SQL server operations for a switchover, which moves writes from one database to another. Blue/green deployments and global
+//! clusters use them.
 
 use std::net::SocketAddr;
 
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::EngineError;
 
-/// A position in a server's log, in its engine's notation.
+/// A position in a database server's WAL or binlog, in its engine's notation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position(pub String);
 
@@ -60,7 +61,7 @@ pub struct Subscription<'a> {
 /// Reads a table's row count and checksum, under a snapshot that is already taken.
 pub type PendingChecksum = Boxed<'static, Result<String, EngineError>>;
 
-/// A running server's switchover operations. All are idempotent.
+/// A running database server's operations for a blue/green or global cluster switchover. All are idempotent.
 #[async_trait]
 pub trait Cutover: Send + Sync {
     /// The server's log position: written so far, or replayed so far on a replica.
@@ -69,7 +70,7 @@ pub trait Cutover: Send + Sync {
     /// How far `position` is ahead of `other` in the log, with the unit; none if it is not ahead.
     fn excess(&self, position: &Position, other: &Position) -> Result<Option<String>, EngineError>;
 
-    /// Does work in advance, so that a writer's later demotion is quick.
+    /// Prepares a writer so that its later demotion is quick. PostgreSQL writes a checkpoint.
     async fn prepare_demotion(&self) -> Result<(), EngineError>;
 
     /// Lists everything that logical replication from this server would miss, one sentence each.
@@ -81,7 +82,7 @@ pub trait Cutover: Send + Sync {
     /// Returns a log position that follows every commit so far, and that a logical replication subscriber is sure to reach.
     async fn barrier(&self) -> Result<Position, EngineError>;
 
-    /// The position in its former source's log at which this replica was promoted.
+    /// The position in the former source's WAL or binlog at which this replica was promoted.
     async fn fork(&self) -> Result<Position, EngineError>;
 
     /// Starts logical replication from the source. Returns the reason if it is not currently replicating.
@@ -96,10 +97,10 @@ pub trait Cutover: Send + Sync {
     /// Removes the logical replication setup that `publish` and `subscribe` created.
     async fn unlink(&self) -> Result<(), EngineError>;
 
-    /// Disconnects the clients of a server whose parameters already block writes. True once no client can write.
+    /// Disconnects the clients of a database server that is already configured as read-only. Returns true once no client can write.
     async fn exclude_clients(&self) -> Result<bool, EngineError>;
 
-    /// The users' tables.
+    /// Lists the users' tables, so that the two sides of a blue/green deployment can be compared.
     async fn tables(&self) -> Result<Vec<TableSpec>, EngineError>;
 
     /// Makes writes to a table wait until the result is dropped, for two seconds at most. None if the table is too busy.

@@ -24,7 +24,7 @@ pub struct RedisInstall {
     pub flavour: RedisFlavour,
     /// The server's version, as in `7.0.15`.
     pub version: String,
-    /// The engine's executable.
+    /// The path of the Redis or Valkey server's executable.
     pub program: PathBuf,
     /// Where the executable is installed: on the host, or in an unpacked image (engine root).
     pub(crate) place: Place,
@@ -38,12 +38,12 @@ impl RedisInstall {
     }
 }
 
-/// A Memcached server.
+/// An installed Memcached server executable.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemcachedInstall {
     /// The server's version, as in `1.6.18`.
     pub version: String,
-    /// The engine's executable.
+    /// The path of Memcached's executable.
     pub program: PathBuf,
     /// Where the executable is installed: on the host, or in an unpacked image (engine root).
     pub(crate) place: Place,
@@ -59,7 +59,8 @@ const ROOT_BINS: [&str; 4] = [
 const REDIS_PROGRAMS: [&str; 2] = ["redis-server", "valkey-server"];
 const MEMCACHED_PROGRAMS: [&str; 1] = ["memcached"];
 
-/// Where packages and images put a module with JSON commands, below `lib/redis` or `lib/valkey` of the server's prefix or of `/usr`.
+/// The paths at which packages and images install the Redis module for JSON commands. They are relative to `lib/redis` or
+/// `lib/valkey`, under the server's install prefix or `/usr`.
 const JSON_MODULES: [&str; 3] = ["libjson.so", "modules/libjson.so", "modules/rejson.so"];
 
 /// The oldest supported major version of Redis or Valkey.

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 /// A failed operation on an engine, its folder or its account.
 #[derive(Debug, thiserror::Error)]
 pub enum EngineError {
-    /// The operating system refused something.
+    /// An OS call failed while handling an engine or its files.
     #[error("{doing}: {source}")]
     Io {
         /// The operation that failed, with the path.
@@ -23,9 +23,9 @@ pub enum EngineError {
          account in the configuration"
     )]
     Account {
-        /// The account's name.
+        /// The name of the OS account that engines should run as.
         name: String,
-        /// The cause of the failure.
+        /// Why the engines' OS account cannot be used.
         why: String,
     },
     /// The engine account cannot traverse an ancestor of the data folder.
@@ -76,7 +76,7 @@ pub enum EngineError {
     /// Another live process serves this data folder.
     #[error("`{data}` is served by another process; stop the node that runs it first")]
     AlreadyServed {
-        /// The data folder.
+        /// The data folder that another process already serves.
         data: PathBuf,
     },
     /// The data folder is missing, or was left half made.
@@ -96,7 +96,7 @@ pub enum EngineError {
     /// The disk is full.
     #[error("no space is left on the disk of `{data}`: free up space there. {detail}")]
     NoSpace {
-        /// The data folder.
+        /// The engine's data folder, whose disk is full.
         data: PathBuf,
         /// The engine's error message.
         detail: String,
@@ -107,11 +107,11 @@ pub enum EngineError {
          {free_mib} MiB are free. Free up space there"
     )]
     NoSpaceBeside {
-        /// The data folder.
+        /// The data folder of the database's current copy.
         data: PathBuf,
         /// The disk space that the new copy of the database needs.
         needed_mib: u64,
-        /// The free space.
+        /// The free disk space, in MiB.
         free_mib: u64,
     },
     /// The engine ended before it accepted connections.
@@ -125,9 +125,9 @@ pub enum EngineError {
     /// The engine lives but does not accept connections in time.
     #[error("the engine does not serve after {waited_ms} ms ({phase}); its log says:\n{log_tail}")]
     NotReady {
-        /// The time waited.
+        /// How long the node waited for the engine to accept connections.
         waited_ms: u64,
-        /// The startup phase that the engine last reported.
+        /// The startup phase that the engine last reported before the timeout.
         phase: String,
         /// The last lines of the engine's log.
         log_tail: String,
@@ -144,10 +144,10 @@ pub enum EngineError {
         /// The cause of the gap in the WAL or binlog.
         why: String,
     },
-    /// A server could not apply an archived log.
+    /// A database server could not replay an archived WAL or binlog.
     #[error("the archived log cannot be replayed: {why}")]
     Replay {
-        /// The server's reason.
+        /// The database server's reason for the failed replay.
         why: String,
     },
     /// A tool (`initdb`, `pg_basebackup`, …) failed.
@@ -165,7 +165,7 @@ pub enum EngineError {
     Timeout {
         /// The operation that timed out.
         doing: String,
-        /// The time waited.
+        /// How long the node waited before the operation timed out.
         waited_ms: u64,
     },
     /// The engine refused a statement, or the connection to it broke.
@@ -201,7 +201,7 @@ pub enum EngineError {
     Unexpected {
         /// The operation that failed.
         doing: String,
-        /// The unexpected response.
+        /// The response of the engine or tool that could not be understood.
         answer: String,
     },
 }

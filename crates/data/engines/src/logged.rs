@@ -12,11 +12,11 @@ use crate::wal_position::{TimelineId, WalPosition};
 pub struct LogPart {
     /// The file name under which this range of the WAL or binlog is restored.
     pub name: String,
-    /// The file's current path.
+    /// The current path of the WAL or binlog file.
     pub path: PathBuf,
     /// The offset in the file at which the byte range begins.
     pub at: u64,
-    /// The length of the byte range.
+    /// The length of this range of the WAL or binlog file, in bytes.
     pub bytes: u64,
 }
 
@@ -25,9 +25,10 @@ pub struct LogPart {
 pub struct Logged<P> {
     /// The byte ranges of log files, in order.
     pub parts: Vec<LogPart>,
-    /// The log position at the end of the last byte range.
+    /// The WAL or binlog position at which the last range in `parts` ends.
     pub end: P,
-    /// If a new primary's log begins here: the engine's position at which the previous primary's log was abandoned.
+    /// The engine-specific position at which the previous primary's WAL or binlog was abandoned. Set only if this part begins a new
+    /// primary's log.
     pub left_at: Option<u64>,
 }
 
@@ -61,7 +62,7 @@ pub struct BinlogPlace {
     pub file: String,
     /// The byte offset in the binlog file.
     pub position: u64,
-    /// The number of a transaction at or before the position.
+    /// The sequence number of a transaction at or before this binlog position.
     pub transaction: u64,
 }
 

@@ -39,7 +39,7 @@ pub enum ExitKind {
     },
     /// The engine exited because the disk is full. Holds the log line that says so.
     NoSpace(String),
-    /// The lease expired.
+    /// The engine's supervisor process killed it, because the node's lease had expired.
     LeaseLapsed,
     /// The node's pipe to the engine's supervisor process (guard) was closed.
     NodeGone,

@@ -14,7 +14,7 @@ pub struct UserSession {
     pub host: String,
     pub database: String,
     pub application: String,
-    /// PostgreSQL's `backend_type`.
+    /// The kind of database session, in the terms of PostgreSQL's `backend_type`.
     pub kind: String,
     /// The statement's text with its literals, possibly truncated.
     pub statement: String,

@@ -9,7 +9,7 @@ pub enum SettingContext {
     Fixed,
     /// A change takes effect at the server's next start.
     Start,
-    /// A change takes effect while the server runs.
+    /// A change of the engine parameter takes effect without a restart of the server.
     Reload,
 }
 
@@ -22,24 +22,24 @@ pub enum SettingType {
     Enum,
     /// A comma-separated subset of a fixed list.
     Set,
-    /// A whole number.
+    /// The engine parameter takes an integer.
     Integer,
-    /// A number with a fraction.
+    /// The engine parameter takes a number that may have a fraction.
     Real,
-    /// Text.
+    /// The engine parameter takes a string.
     String,
 }
 
 /// One parameter of one version of an engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SettingInfo {
-    /// The parameter's name.
+    /// The engine parameter's name.
     pub name: String,
-    /// When a change takes effect.
+    /// When a change of the engine parameter takes effect.
     pub context: SettingContext,
-    /// The parameter's type.
+    /// The type of the engine parameter's value.
     pub kind: SettingType,
-    /// The least and the greatest value of a number, in the parameter's own unit.
+    /// The minimum and maximum of a numeric engine parameter, in the parameter's own unit.
     pub range: Option<(String, String)>,
     /// The allowed values of an enumeration or a set.
     pub words: Vec<String>,

@@ -24,7 +24,7 @@ pub enum StopMode {
 /// The size of a server's temporary files.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TemporaryFiles {
-    /// Bytes that are freed when their sessions end.
+    /// The size of the temporary files that are freed when their database sessions end.
     pub session_bytes: u64,
     /// Bytes of InnoDB's shared temporary tablespace, which only a restart shrinks.
     pub shared_bytes: u64,
@@ -43,15 +43,15 @@ pub struct Activity {
     pub disk_queue: f64,
     /// The cumulative count of users' sessions. It may dip briefly while the administrator connects.
     pub sessions: f64,
-    /// The total of deadlocks.
+    /// The cumulative number of deadlocks in the database server.
     pub deadlocks: Option<f64>,
     /// The cumulative number of page requests served from the buffer cache.
     pub hits: f64,
-    /// The total of pages that were read.
+    /// The cumulative number of pages that the database server has read.
     pub reads: f64,
     /// The count and total duration of the disk reads that the engine timed.
     pub read_time: Option<IoTime>,
-    /// The total of pages that were written.
+    /// The cumulative number of pages that the database server has written.
     pub writes: Option<f64>,
     /// The count and total duration of the disk writes that the engine timed.
     pub write_time: Option<IoTime>,
@@ -59,7 +59,7 @@ pub struct Activity {
     pub received_bytes: Option<f64>,
     /// Total bytes sent over all connections.
     pub sent_bytes: Option<f64>,
-    /// The size of a page.
+    /// The database server's page size, in bytes.
     pub page_bytes: f64,
     /// PostgreSQL: the age of the oldest transaction id that is not frozen.
     pub transaction_ids: Option<f64>,
@@ -70,9 +70,9 @@ pub struct Activity {
 /// The cumulative count and duration of disk reads, or of disk writes.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct IoTime {
-    /// The number of operations.
+    /// The cumulative number of timed disk reads or writes.
     pub operations: f64,
-    /// The total time of the operations.
+    /// The cumulative duration of the timed disk reads or writes.
     pub seconds: f64,
 }
 
@@ -81,9 +81,9 @@ pub struct IoTime {
 pub struct LogUsage {
     /// The binary log on disk.
     pub binlog_bytes: Option<f64>,
-    /// The WAL on disk.
+    /// The size of PostgreSQL's WAL on disk, in bytes.
     pub wal_bytes: Option<f64>,
-    /// The end of the WAL, in bytes.
+    /// The position of the end of PostgreSQL's WAL, as a byte offset.
     pub wal_position: Option<f64>,
     /// The WAL that users' oldest replication slot retains.
     pub slot_lag_bytes: Option<f64>,
@@ -109,7 +109,7 @@ pub trait SqlServer: Any + Send + Sync {
     /// Waits until the server has finished recovery and accepts connections.
     async fn wait_ready(&self, within: Duration) -> Result<(), EngineError>;
 
-    /// Stops the server.
+    /// Stops the database server in the given `mode`, with the timeout `within`.
     async fn stop(&self, mode: StopMode, within: Duration) -> Result<ExitKind, EngineError>;
 
     /// Makes the server reload its TLS certificates. Open connections are unaffected.

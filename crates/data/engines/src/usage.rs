@@ -26,7 +26,7 @@ pub struct Usage {
 pub struct HostUsage {
     /// The number of CPUs that Quorate may use.
     pub cpus: f64,
-    /// All memory.
+    /// The total memory of the host or its container, in bytes.
     pub memory_bytes: f64,
     /// Memory that is free, or could be freed.
     pub available_bytes: f64,
@@ -56,7 +56,7 @@ impl HostUsage {
             memory_bytes: bytes(&memory, "MemTotal:"),
             available_bytes: bytes(&memory, "MemAvailable:"),
         };
-        // Without cgroup v2 there is no limit to read.
+        // Without cgroup v2 there is no container memory limit to read.
         if let Ok(group) = crate::cgroup::own_group() {
             usage.limit_to(&group);
         }
@@ -96,7 +96,8 @@ impl Usage {
         others.retain(|pid| *pid != first);
         let mut usage = Usage::default();
         let mut shared_bytes = 0.0_f64;
-        // Read the parent process first, so that the CPU time of a child that exits meanwhile is not counted twice.
+        // Read the engine's main process before its children. Otherwise the CPU time of a child that exits meanwhile could be
+        // counted twice.
         for pid in [&first].into_iter().chain(&others) {
             let read = |file| fs::read_to_string(format!("/proc/{pid}/{file}"));
             let (stat, status) = match read("stat").and_then(|stat| Ok((stat, read("status")?))) {

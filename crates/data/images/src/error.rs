@@ -17,7 +17,7 @@ pub enum ImageError {
     /// An invalid container image reference.
     #[error("`{name}` is not a valid image name ({why}): use a name such as `postgres:17.4`")]
     Name {
-        /// The requested name.
+        /// The invalid container image name, as it was requested.
         name: String,
         /// Why the name is invalid.
         why: String,
@@ -25,7 +25,7 @@ pub enum ImageError {
     /// The container registry did not deliver the image.
     #[error("{name} cannot be fetched: {why}")]
     Registry {
-        /// The container image.
+        /// The name of the container image that could not be fetched.
         name: String,
         /// The error message of the registry or of the connection.
         why: String,
@@ -36,7 +36,7 @@ pub enum ImageError {
          oci-archive:postgres.tar`, or with `docker save` of Docker 25 or later", path.display()
     )]
     Archive {
-        /// The file.
+        /// The path of the file that should hold a container image.
         path: PathBuf,
         /// Why the file is unusable.
         why: String,

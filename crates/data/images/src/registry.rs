@@ -29,7 +29,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 pub struct Registry {
     /// The registry prefix for container image names without a `/`, as in `docker.io/library`.
     pub short_names: String,
-    /// Name and password, for a registry that wants them.
+    /// The user name and password for a container registry that requires a login.
     pub login: Option<(String, String)>,
 }
 

@@ -33,22 +33,22 @@ pub(crate) struct Layer {
 /// Progress of pulling or unpacking a container image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
-    /// Bytes of a layer have come from the registry.
+    /// More bytes of a container image's layer were downloaded from the registry.
     Fetched {
         /// The number of the container image's layer, counted from 1.
         layer: usize,
-        /// The number of layers.
+        /// The number of layers in the container image.
         of: usize,
         /// The layer's bytes downloaded so far.
         bytes: u64,
         /// The layer's total size in bytes.
         size: u64,
     },
-    /// A layer begins to be unpacked.
+    /// Unpacking of a container image's layer has begun.
     Unpacking {
         /// The number of the container image's layer, counted from 1.
         layer: usize,
-        /// The number of layers.
+        /// The number of layers in the container image.
         of: usize,
     },
 }

@@ -22,7 +22,7 @@ pub async fn set_audit(
         return Ok(());
     }
     let Some(variables) = variables else {
-        // If the plugin is not installed, `IF EXISTS` makes that only a warning.
+        // The audit plugin may not be installed. With `IF EXISTS`, uninstalling it then gives a warning instead of an error.
         return server
             .run(DOING, "UNINSTALL PLUGIN IF EXISTS server_audit")
             .await;

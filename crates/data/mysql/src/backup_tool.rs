@@ -111,7 +111,8 @@ impl RunningMysql {
             option("defaults-file", &account),
             option("target-dir", target),
             "--backup".into(),
-            // Commits wait for mariadb-backup's last poll of the redo log, which comes once a second by default.
+            // Poll the redo log every 10 ms instead of the default of once a second. The server's commits wait for mariadb-backup's
+            // last poll.
             "--log-copy-interval=10".into(),
         ])
     }

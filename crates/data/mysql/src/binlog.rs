@@ -125,14 +125,14 @@ pub(crate) fn first_for_recovery(path: &Path) -> io::Result<Option<String>> {
 pub(crate) enum Event {
     /// The format description event that starts each file.
     Format {
-        /// Whether the server never closed the file.
+        /// Whether the binlog file's in-use flag is set, which means that the server has not closed the file.
         in_use: bool,
     },
     /// The GTIDs that were logged before this binlog file.
     Previous(GtidSet),
     /// The first event of a transaction.
     Begin(Transaction),
-    /// A further event of a transaction.
+    /// A binlog event of a transaction, other than its first.
     Change,
     /// A control event, such as a rotation, stop or checkpoint.
     Note,
@@ -144,7 +144,8 @@ pub(crate) struct Transaction {
     /// The server that assigned the GTID, named as in a [`GtidSet`].
     pub(crate) server: String,
     pub(crate) number: u64,
-    /// MySQL: when it was committed. MariaDB: the whole second in which its last statement began. In microseconds since 1970.
+    /// The transaction's time, in microseconds since 1970. MySQL logs the commit time, and MariaDB the whole second in which the
+    /// last statement began.
     pub(crate) time_us: u64,
 }
 
@@ -290,8 +291,8 @@ impl LogReader {
         Ok(false)
     }
 
-    /// Visits each statement up to the position `end`. A reader at a file's start skips transactions among the first `known` of the
-    /// whole binlog.
+    /// Calls `note` for each SQL statement in the binlog file, up to the position `end`. If reading begins at the file's start, the
+    /// first `known` transactions of the whole binlog are skipped.
     pub(crate) fn each_statement(
         &mut self,
         end: u64,

@@ -1,6 +1,6 @@
-//! Ends the sessions on a cluster's reader that keep it from applying DDL, as Aurora does.
+//! Kills the sessions on an Aurora MySQL reader whose locks block replicated DDL, as Aurora does.
 //!
-//! Locks that only hold up changes of rows stay: `mysqldump` takes such locks, and works on Aurora's readers.
+//! Sessions whose locks block only replicated row changes are spared: `mysqldump` takes such locks, and works on Aurora's readers.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -74,7 +74,8 @@ impl RunningMysql {
             seen: reader.hold(flavour).await?,
             ..Checksums::default()
         };
-        // Record the binlog's end: MySQL cannot tell which of the transactions that were committing are in the snapshot.
+        // MySQL cannot tell which of the transactions that were committing are in the checksum's snapshot. So record the binlog's
+        // end, as an upper bound on them.
         let unsure_until = match flavour {
             Flavour::Mariadb => None,
             Flavour::Mysql => Some(self.log_end("").await?),
@@ -117,7 +118,7 @@ impl RunningMysql {
         Ok(sums)
     }
 
-    /// Compares this copy with the checksums of its source.
+    /// Runs the source server's checksum queries on this restored server, and compares the results.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -270,7 +271,8 @@ impl Reader {
             range.extend(from.map(|from| format!("{key} >= {from}")));
             range.extend(next.as_ref().map(|next| format!("{key} < {next}")));
         }
-        // Skip generated columns: they derive from the others, or differ between servers, as system versioning's ids do.
+        // Leave generated columns out of the checksum. They either derive from other columns, or differ between servers, as the ids
+        // of system-versioned tables do.
         let stored = format!(
             "SELECT column_name FROM information_schema.columns WHERE {} AND COALESCE(generation_expression, '') = '' \
              ORDER BY ordinal_position",

@@ -29,7 +29,7 @@ const MARIADB_COLLATION: &str = "utf8mb4_general_ci";
 /// The role of a server in replication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MysqlRole {
-    /// Takes writes: what it acknowledges is on its disk.
+    /// The MySQL or MariaDB server accepts writes, and has each commit on its disk before it acknowledges it.
     Writer {
         /// Whether InnoDB's doublewrite buffer is on. It is needed unless a crash cannot tear a 16 KiB page.
         doublewrite: bool,
@@ -49,7 +49,7 @@ pub enum MysqlRole {
 /// A server's role in semi-synchronous replication, where both servers have a commit before the client is answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pair {
-    /// No semi-synchronous replication, at least at startup.
+    /// The server does not use semi-synchronous replication, at least at startup.
     Apart,
     /// The primary, whose commits wait for the standby from startup on.
     Waits,
@@ -81,7 +81,7 @@ impl MysqlRole {
     }
 }
 
-/// The configuration of one server.
+/// The configuration of one MySQL or MariaDB server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MysqlConfig {
     /// The address on which the server listens for clients and replicas.
@@ -90,11 +90,11 @@ pub struct MysqlConfig {
     pub server_id: u32,
     /// The parameter group's values, by name. The caller leaves out parameters that name a file or an executable.
     pub parameters: BTreeMap<String, String>,
-    /// The server's replication role.
+    /// The MySQL or MariaDB server's role in replication.
     pub role: MysqlRole,
     /// Whether the server starts read-only for clients, although it is a primary.
     pub reads_only: bool,
-    /// The values that Aurora's drivers query, if the server belongs to a cluster.
+    /// The values that AWS's Aurora client drivers query from the server; none outside an Aurora cluster.
     pub aurora: Option<AuroraFacts>,
     /// The node's LDAP server that verifies users' IAM tokens, if there is one.
     pub token_server: Option<LoginServerAddress>,
@@ -287,7 +287,7 @@ impl MysqlConfig {
             .collect()
     }
 
-    /// The settings of our plugins.
+    /// The `my.cnf` settings for Quorate's MySQL and MariaDB plugins.
     fn of_plugins(
         &self,
         flavour: Flavour,

@@ -45,7 +45,7 @@ pub enum Pausing {
 pub enum Wait {
     /// The server's process was paused during the copy of its data, for this reason.
     Paused(&'static str),
-    /// MySQL's tables outside InnoDB were locked.
+    /// Clients had to wait because MySQL's non-InnoDB tables were locked during the copy.
     ForOtherEngines,
 }
 

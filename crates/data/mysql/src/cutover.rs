@@ -79,7 +79,7 @@ impl Cutover for RunningMysql {
     }
 
     async fn publish(&self, _master_user: &str) -> Result<(), EngineError> {
-        // Nothing to publish: the binlog already has all changes.
+        // A blue/green deployment on MySQL or MariaDB needs no publication: the binlog already has all changes.
         Ok(())
     }
 
@@ -249,7 +249,8 @@ impl Cutover for RunningMysql {
     }
 
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {
-        // No sequences to copy: auto-increment counters follow the rows, and MariaDB replicates its sequences.
+        // A blue/green switchover has no sequence values to copy. Replicated rows advance the auto-increment counters, and MariaDB
+        // replicates its sequences.
         Ok(Vec::new())
     }
 

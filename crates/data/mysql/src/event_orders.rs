@@ -13,7 +13,7 @@ use crate::words::Words;
 /// A scheduled event's database and name, in lower case.
 type Name = (String, String);
 
-/// Whether each scheduled event is enabled, by the last statement that said so.
+/// Whether each MySQL or MariaDB scheduled event is enabled, according to the last binlog statement that set its status.
 #[derive(Debug, Default)]
 pub(crate) struct EventOrders(BTreeMap<Name, bool>);
 

@@ -16,8 +16,8 @@ const INSTALLER: &str = "mariadb-install-db";
 /// Where packages put the server; its tools lie in `/usr/bin`.
 const SERVER_PLACES: [&str; 4] = ["/usr/sbin", "/usr/local/sbin", "/usr/libexec", "/usr/bin"];
 const TOOL_PLACES: [&str; 2] = ["/usr/bin", "/usr/local/bin"];
-/// The subfolders in which an unpacked installation has its tools. The next constant is for its error messages. They cover the
-/// vendors' archives and Debian's packages.
+/// The subfolders in which an unpacked MySQL or MariaDB installation has its tools. The next constant lists the subfolders for the
+/// server's error message files. Both cover the vendors' archives and Debian's packages.
 const TOOL_FOLDERS: [&str; 2] = ["scripts", "bin"];
 const MESSAGE_FOLDERS: [&str; 2] = ["share", "share/mysql"];
 /// The oldest supported MySQL. Older versions use other names for the statements and variables used here.
@@ -108,7 +108,7 @@ impl MysqlInstall {
         self.place.root()
     }
 
-    /// This installation's subfolder of the node's folder for Quorate's plugins and libraries.
+    /// The folder of Quorate's plugins and libraries for this MySQL or MariaDB installation, below the node's folder `of_node`.
     #[must_use]
     pub fn modules(&self, of_node: &Path) -> PathBuf {
         self.place.modules(of_node)

@@ -25,7 +25,7 @@ const MARGIN_S: u64 = 1_800;
 /// How much older than the end of the archived log a binlog file must be to count as archived.
 const ARCHIVED_MARGIN: Duration = Duration::from_secs(10);
 
-/// When a server started, and when it had last written its log before that.
+/// When a MySQL or MariaDB server started, and when it had last written its binlog before that start.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Started {
     at: Instant,
@@ -46,8 +46,8 @@ impl Started {
         }
     }
 
-    /// The time of the last binlog write before this start, for a while after it. Replicas that were down along with the server
-    /// may need the log from then on.
+    /// The time of the last binlog write before the server's start; none once the server has run for `FOLLOWER_AWAY`. Replicas that
+    /// were down along with the server may need the binlog from that time on.
     fn followed_from(self) -> Option<UnixMillis> {
         self.logged.filter(|_| self.at.elapsed() < FOLLOWER_AWAY)
     }
@@ -150,7 +150,7 @@ pub async fn purge_logs_beyond(
     if purged == 0 {
         return Ok(false);
     }
-    // The server itself spares the binlog files that a connected client or its own recovery needs.
+    // `PURGE BINARY LOGS` skips the files that a connected client or the server's crash recovery still needs.
     let purge = format!("PURGE BINARY LOGS TO '{}'", files[purged].name);
     server
         .ask_apart("remove binary logs", &[super::writes::WAIT, &purge])

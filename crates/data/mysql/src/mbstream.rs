@@ -21,7 +21,8 @@ const REMOVE: u8 = b'D';
 /// Maximum length of a path in the stream, far above the server's own limit.
 const PATH_BYTES_MAX: u64 = 4096;
 const BLOCK_BYTES: u64 = 1 << 20;
-/// How far reading a backup stream may run ahead of storing it, in blocks of one file. The next constant limits the files.
+/// The most blocks of one tablespace that may be read from a backup stream and not yet stored. `FILES_AHEAD` limits the number of
+/// such tablespaces.
 const BLOCKS_AHEAD: usize = 16;
 const FILES_AHEAD: usize = 4;
 
@@ -50,7 +51,7 @@ pub(crate) fn split(
     })
 }
 
-/// A reader of one InnoDB tablespace's blocks, as they arrive in a backup stream.
+/// Reads one InnoDB tablespace's content, whose blocks arrive over a channel from the thread that splits the backup stream.
 struct Blocks {
     coming: Receiver<Vec<u8>>,
     present: Cursor<Vec<u8>>,
@@ -69,7 +70,8 @@ impl Read for Blocks {
 
 /// The destination of one file's chunks in a backup stream.
 enum Target {
-    /// The file is streamed to the storing thread over this channel. Also holds the number of bytes sent so far.
+    /// The file is a tablespace whose blocks go over this channel to the thread that stores them. The number counts the bytes sent
+    /// so far.
     HandedOn(SyncSender<Vec<u8>>, u64),
     Folder(File),
 }
@@ -92,7 +94,8 @@ impl<R: Read> Splitter<'_, R> {
             match kind {
                 PAYLOAD => self.copy_payload(&path)?,
                 END => {
-                    // An empty file has only its end-of-file chunk, so open it here.
+                    // An empty file has no chunk in the backup stream but this end-of-file one, so its destination may still need
+                    // opening.
                     self.begin(&path)?;
                     self.open.remove(&path);
                 }
@@ -241,7 +244,7 @@ mod tests {
         [payload(path, 0, text), chunk(END, path, &[])].concat()
     }
 
-    /// Splits a test backup stream, and returns the tablespaces in it as `path=content`.
+    /// Splits a test stream in mariadb-backup's format, and returns each tablespace that it passes on, as `path=content`.
     fn handed_on(chunks: &[Vec<u8>], rest: &Path) -> io::Result<Vec<String>> {
         let mut stored = Vec::new();
         split(&chunks.concat()[..], rest, |path, content| {

@@ -80,7 +80,7 @@ fn defines_memory_table(file: &Path) -> io::Result<bool> {
     }
 }
 
-/// The options of a follower that starts with MEMORY tables.
+/// The command-line options for starting a standby or replica whose data has MEMORY tables.
 pub(crate) fn options(flavour: Flavour) -> Vec<OsString> {
     let mut options = vec![format!("--{}=IDEMPOTENT", flavour.word("slave_exec_mode")).into()];
     if flavour == Flavour::Mysql {
@@ -89,7 +89,7 @@ pub(crate) fn options(flavour: Flavour) -> Vec<OsString> {
     options
 }
 
-/// The statements that open all MEMORY tables, for a session that logs nothing.
+/// The SQL that opens every MEMORY table of the server. It must run in a session that writes no binlog.
 pub(crate) fn open_all(flavour: Flavour) -> String {
     match flavour {
         // Open the tables one at a time: a single query for all their row counts would open every table of the server.

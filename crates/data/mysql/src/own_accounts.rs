@@ -1,7 +1,7 @@
-//! Keeps the service's own accounts, whatever users do to the tables that hold them.
+//! Restores Quorate's internal MySQL and MariaDB accounts when users change the grant tables.
 //!
-//! The master user may write to the database `mysql`, and a dump of all databases replaces its tables with those of another
-//! server. The administrator's open sessions keep their privileges, so the accounts are put back from there.
+//! The master user may write to the database `mysql`, and a dump of all databases replaces its tables with those of another server.
+//! The administrator's open sessions keep their privileges, so such a session restores the accounts.
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -61,7 +61,7 @@ impl AdminAccount {
         statements
     }
 
-    /// A query that returns a row while the account is unchanged.
+    /// A query that returns a row as long as Quorate's administrator account still has its password and privileges.
     fn question(&self) -> String {
         let is_complete = match self.flavour {
             // Check that the account has all privileges. The lower 30 bits of `access` are those that every version has.

@@ -27,7 +27,7 @@ const LEFT_TO_A_START: [&str; 4] = [
     "tls_version",
 ];
 
-/// The results of applying parameters to a server.
+/// The state of a MySQL or MariaDB server's parameters: which ones need a restart, were refused or have no effect.
 #[derive(Debug, Default)]
 pub(crate) struct Outcome {
     /// The parameters that the server was started with.
@@ -38,7 +38,7 @@ pub(crate) struct Outcome {
     unfitting: Vec<String>,
     without_effect: BTreeMap<String, String>,
     refused: BTreeMap<String, String>,
-    /// Whether clients only read because the storage is full.
+    /// Whether the server is read-only for clients because its storage is full.
     pub(crate) is_full: bool,
 }
 
@@ -55,11 +55,12 @@ impl Outcome {
 }
 
 impl RunningMysql {
-    /// Gives the server other parameters: the dynamic ones at once, the others with its next start. One refused value does not
-    /// block the others; see [`RunningMysql::settings_taken`].
+    /// Applies new parameters to the running MySQL or MariaDB server: dynamic ones at once, the others at its next start. One
+    /// refused value does not block the others; see [`RunningMysql::settings_taken`].
     ///
     /// # Errors
-    /// [`EngineError::Parameter`], [`EngineError::Io`], [`EngineError::Timeout`]; [`EngineError::Mysql`] when it does not answer.
+    /// [`EngineError::Parameter`], [`EngineError::Io`], [`EngineError::Timeout`]; [`EngineError::Mysql`] when the server does not
+    /// answer.
     pub async fn set_parameters(
         &self,
         parameters: BTreeMap<String, String>,
@@ -95,7 +96,7 @@ impl RunningMysql {
         Ok(())
     }
 
-    /// Gives one variable the value that a configuration has for it, or its default.
+    /// Sets one system variable of the running server to its value in `config`, or to its default if `config` has none.
     pub(crate) async fn take(&self, config: &MysqlConfig, name: &str) -> Result<(), EngineError> {
         let mut outcome = self.outcome.lock().await;
         outcome.refused.remove(name);

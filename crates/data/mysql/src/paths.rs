@@ -59,7 +59,7 @@ pub(crate) fn any_table_file(
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MysqlPaths {
     folder: EngineFolder,
-    /// The folder with the server's certificates and logs.
+    /// The folder that holds the server's certificates and logs. A helper server shares that of the server that it belongs to.
     home: EngineFolder,
 }
 
@@ -201,8 +201,8 @@ impl MysqlPaths {
         self.data().join("ibdata1").is_file() && self.data().join("mysql").is_dir()
     }
 
-    /// Prepares for a server's start: kills leftover processes, and removes sockets and temporary files. Also removes the relay
-    /// log, unless the server has acknowledged its events.
+    /// Prepares a MySQL or MariaDB server's folder for a start: kills leftover processes, and removes sockets and temporary files.
+    /// Also removes the relay log, unless the server has acknowledged those events to its primary (`has_answered`).
     pub(crate) async fn clear(
         &self,
         account: &EngineAccount,

@@ -23,7 +23,7 @@ use crate::tools::{option, run};
 
 /// One of our server plugins.
 struct Plugin {
-    /// The plugin's file name, by which servers load it.
+    /// The file name by which a MySQL or MariaDB server loads the plugin.
     name: &'static str,
     /// The compiled plugin. Empty if Quorate was built without a C compiler.
     built: &'static [u8],
@@ -138,7 +138,7 @@ pub(crate) struct Plugins {
     pub(crate) folder: PathBuf,
     /// Whether the plugin that answers Aurora drivers' queries is available.
     pub(crate) aurora: bool,
-    /// Whether users can log in with tokens.
+    /// Whether the plugin for logins with IAM tokens is available.
     pub(crate) tokens: bool,
     /// Whether the plugin that withholds `SUPER` and `FILE` from users is available.
     pub(crate) limits: bool,
@@ -279,8 +279,8 @@ fn unmet_need(host: &MysqlHost, plugin: &Path) -> io::Result<Option<String>> {
 /// Serializes plugin installation and tests, since servers that start together use the same folder.
 static TRYING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
-/// The plugins available for the host's version, if any. Only cluster members get all of them. Each unavailable plugin is logged
-/// once.
+/// The Quorate plugins that are available for the host's MySQL or MariaDB version, if any. Only members of Aurora clusters get all
+/// of them. Each unavailable plugin is logged once.
 pub(crate) async fn provide(
     host: &MysqlHost,
     paths: &MysqlPaths,

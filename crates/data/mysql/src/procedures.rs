@@ -66,8 +66,8 @@ const PROCEDURES: [(&str, &str); 9] = [
         "rds_innodb_buffer_pool_load_abort()",
         "SET GLOBAL innodb_buffer_pool_load_abort = ON",
     ),
-    // On a replica this procedure writes without binlog, which is safe because a promotion disconnects its clients. The settings'
-    // rows exist on source and replica alike, so both can update them.
+    // On a replica, `rds_set_configuration` writes without binlog. That is safe, because promoting the replica disconnects its
+    // clients. The rows of `mysql.rds_configuration` exist on both source and replica, so each server can update them.
     (
         "rds_set_configuration(IN named VARCHAR(100), IN wanted BIGINT)",
         "BEGIN \

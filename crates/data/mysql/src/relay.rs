@@ -22,8 +22,8 @@ use crate::gtid_set::GtidSet;
 pub struct BinlogLeg {
     /// The binlog's files, in order.
     pub files: Vec<BinlogFile>,
-    /// Whether this binlog was archived after the restore's target time. The log between the previous primary's binlog and this one
-    /// was then not fetched.
+    /// Whether this primary's binlog was archived after the restore's target time. If so, the archived log between the previous
+    /// primary's binlog and this one was not fetched.
     pub is_later: bool,
     /// When the end of this binlog was archived, if known.
     pub archived_at: Option<UnixMillis>,
@@ -54,7 +54,8 @@ pub(crate) struct Relay {
     folder: PathBuf,
     /// The prefix of the relay log files' names.
     stem: &'static str,
-    /// The range of transaction timestamps that count as after the restore's target time, in the binlog being read.
+    /// The transaction timestamps, in microseconds, that count as after the restore's target time. They are set for each primary's
+    /// binlog.
     late_us: Range<u64>,
     /// The transactions to replay, if the restore ends at a GTID set and not at a time.
     seen: Option<GtidSet>,
@@ -68,7 +69,7 @@ pub(crate) struct Relay {
     pub(crate) events: EventOrders,
 }
 
-/// Why reading a binlog file stopped.
+/// Why copying transactions from an archived binlog file into a relay log stopped.
 #[derive(Debug, PartialEq, Eq)]
 enum Left {
     ForNextFile,
@@ -77,8 +78,8 @@ enum Left {
 }
 
 impl Relay {
-    /// Writes the relay logs for a copy that has the transactions `has` into `folder`, and removes each archived binlog file of
-    /// `legs` once it is consumed. Blocks.
+    /// Converts archived binlogs (`legs`) into relay logs in `folder`, for a restored backup that already has the transactions
+    /// `has`. Removes each archived binlog file once it is consumed. Blocks.
     pub(crate) fn write(
         (folder, stem): (&Path, &'static str),
         legs: &[BinlogLeg],
@@ -102,8 +103,8 @@ impl Relay {
         let previous_of =
             |file: Option<&BinlogFile>| file.map(|file| previous(&file.path)).transpose();
         for (at, leg) in legs.iter().enumerate() {
-            // A crashed primary's binlog may end with transactions that its successor never got, or that it rolled back at its
-            // next start.
+            // Each leg is one primary's binlog. If that primary crashed, the leg may end with transactions that must not be
+            // replayed. Its successor never got them, or it rolled them back at its next start.
             relay.late_us = late_us(to, leg.archived_at);
             let of_leg = previous_of(leg.files.first().filter(|_| leg.is_later))?;
             if of_leg.is_some_and(|before| !relay.reached.covers(&before)) {
@@ -126,8 +127,8 @@ impl Relay {
         Ok(relay)
     }
 
-    /// Copies the needed transactions of one binlog file into a relay log. The starting GTIDs of the next file and of the next
-    /// primary's binlog bound them.
+    /// Copies the transactions that a restore needs from one archived binlog file into a relay log. `of_next_file` and
+    /// `of_next_leg` bound them: the GTIDs executed before the next file, and before the next primary's binlog.
     fn add(
         &mut self,
         file: &BinlogFile,
@@ -161,8 +162,8 @@ impl Relay {
                         break Left::AtTargetTime;
                     } else if is_wanted {
                         if !has_any && begun.server != ONE_SEQUENCE {
-                            // Start with a rotate event. Otherwise MySQL 8.4 removes a last relay log that begins with a change
-                            // outside InnoDB, as if torn.
+                            // Begin the relay log with a rotate event. Without one, MySQL 8.4 takes the last relay log for torn and
+                            // removes it, if it begins with a non-InnoDB change.
                             out.write_all(&start_of_stream(self.files.len() + 1))?;
                         }
                         self.count(&begun);
@@ -200,8 +201,9 @@ impl Relay {
     }
 }
 
-/// The range of transaction timestamps that count as after the restore's target. Timestamps long after the log was archived were
-/// set by a session, and are excluded. MariaDB logs whole seconds, so a target inside a second restores all of that second.
+/// The binlog timestamps, in microseconds, that count as after the restore's target time. The range ends shortly after the binlog
+/// was archived, since only a client's `SET timestamp` can give a later one. MariaDB logs whole seconds, so a target inside a
+/// second restores all of that second.
 fn late_us(to: Option<UnixMillis>, archived_at: Option<UnixMillis>) -> Range<u64> {
     const ARCHIVING_MAX_MS: u64 = 60_000;
     let us = |ms: Option<u64>| ms.map_or(u64::MAX, |ms| ms.saturating_mul(1_000));

@@ -148,7 +148,7 @@ impl MysqlServer {
     }
 }
 
-/// Has the server apply the relay logs to their end.
+/// Makes the MySQL or MariaDB server apply a restore's relay logs to their end.
 async fn apply(server: &RunningMysql, relay: &Relay) -> Result<(), EngineError> {
     let channel = match server.flavour() {
         Flavour::Mariadb => OF_MARIADB,

@@ -1,4 +1,4 @@
-//! Monitors, queries and reconfigures a running server.
+//! Monitors, queries and reconfigures a running MySQL or MariaDB server.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,7 +28,7 @@ use crate::standby::{NO_SUCH_THREAD, waits};
 use crate::unrepeatable::DIFFERS;
 use crate::{ADMIN_USER, memory_tables};
 
-/// Bounds of the backoff between readiness polls.
+/// The minimum and maximum backoff between checks that a starting server accepts connections.
 const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
 const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 
@@ -174,8 +174,8 @@ impl RunningMysql {
             // acknowledgements, and would wait for them forever.
             self.run(DOING, "SET GLOBAL read_only = 1").await?;
         }
-        // A MySQL with followers waits up to eight seconds for idle clients at shutdown. Disconnected followers resume from their
-        // positions.
+        // A MySQL server with connected replicas waits up to eight seconds for idle clients at shutdown, so disconnect the replicas
+        // first. They later resume from their binlog positions.
         match self.flavour() {
             Flavour::Mariadb => Ok(()),
             Flavour::Mysql if has_standby => self.run(DOING, "SET GLOBAL offline_mode = ON").await,
@@ -257,7 +257,7 @@ impl RunningMysql {
         let answers = self.flavour().word("rpl_semi_sync_slave_enabled");
         self.run(doing, &format!("SET GLOBAL {answers} = 0"))
             .await?;
-        // Remove the file that flags the data as diverged: as the primary, this server's data is authoritative.
+        // Remove the marker file that says the data has diverged from its source: a primary's data is authoritative.
         durable::remove(&self.paths.data().join(DIFFERS)).map_err(EngineError::io(doing))?;
         if self.lacks_memory_rows {
             memory_tables::empty_all(self).await?;
@@ -338,7 +338,7 @@ impl RunningMysql {
         Ok(!self.ask("look for clients", &found).await?.is_empty())
     }
 
-    /// Ends the connections for which a condition holds.
+    /// Kills the server's connections whose `processlist` rows match the SQL `condition`.
     pub(crate) async fn end_connections(
         &self,
         doing: &str,

@@ -82,8 +82,8 @@ of_users());
                 ..UserSession::default()
             }
         }));
-        // Only the leader of a group commit shows that it waits for the standby. So attribute that wait to all sessions that wait
-        // for the log.
+        // In a group commit, only the leading session shows that it waits for the standby. So report all sessions that wait for the
+        // log sync as waiting for the standby too.
         if sessions.iter().any(|it| it.wait == Wait::Standby) {
             sessions
                 .iter_mut()

@@ -23,7 +23,8 @@ use crate::running::RunningMysql;
 pub(crate) const USER_PREFIX: &str = "rdsstandby_";
 /// The semi-synchronous timeout that stands for "forever": ten years, in milliseconds.
 pub(crate) const FOREVER_MS: &str = "315360000000";
-/// MySQL's largest semi-synchronous timeout: seven weeks. A primary that loses its node is killed long before that.
+/// MySQL's largest semi-synchronous timeout, about seven weeks. A primary whose Quorate node is lost is killed long before its
+/// commits would time out.
 pub(crate) const MYSQL_FOREVER_MS: &str = "4294967295";
 /// How long a commit may wait for a standby that is not yet in sync, and may still be far behind.
 const LISTEN_MS: &str = "100";
@@ -235,7 +236,7 @@ struct Counters {
     followers: u64,
     answers: u64,
     waiting: u64,
-    /// Commits that no standby acknowledged.
+    /// The number of commits that completed without a standby's acknowledgement.
     alone: u64,
 }
 

@@ -1,4 +1,4 @@
-//! The fixed and default settings of each flavour.
+//! The server settings that Quorate fixes, and its default settings, for MySQL and for MariaDB.
 
 use crate::config::EVENT_SCHEDULER;
 use crate::flavour::Flavour;
@@ -8,7 +8,7 @@ use crate::standby::{FOREVER_MS, MYSQL_FOREVER_MS};
 const PAGE_BYTES: &str = "16384";
 pub(crate) const CHARACTER_SET: &str = "utf8mb4";
 
-/// The plugins that a server loads, with semicolons after each.
+/// The server option that lists the plugins to load. Each plugin in its value is followed by a semicolon.
 pub(crate) const LOADED: &str = "plugin_load_add";
 /// The stock plugins that MySQL loads: semi-synchronous replication, which MariaDB has built in, and the clone plugin for
 /// snapshots.
@@ -40,7 +40,7 @@ const OF_MARIADB: Settings = &[
     ("innodb_checksum_algorithm", "full_crc32"),
     ("plugin_maturity", "stable"),
     ("skip_slave_start", "ON"),
-    // Semi-synchronous replication never falls back to asynchronous mode by itself (see the module `standby`).
+    // With this timeout, semi-synchronous replication never falls back to asynchronous mode by itself. See the module `standby`.
     ("rpl_semi_sync_master_timeout", FOREVER_MS),
     ("rpl_semi_sync_master_wait_no_slave", "ON"),
     ("rpl_semi_sync_master_wait_point", "AFTER_SYNC"),
@@ -56,7 +56,8 @@ const OF_MARIADB: Settings = &[
     ("log_slow_disabled_statements", "slave,sp"),
     ("feedback", "OFF"),
     ("old_passwords", "0"),
-    // Passwords are set by their hashes, which a policy that users have installed cannot validate.
+    // Quorate sets passwords by their hashes. A password validation plugin that a user has installed cannot check those, and must
+    // not reject them.
     ("strict_password_validation", "OFF"),
     // From 11.4 on, MariaDB purges no binlog until a replica has connected, which never happens in a cluster without readers. Older
     // versions ignore the unknown `loose` option.

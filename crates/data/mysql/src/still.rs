@@ -64,7 +64,7 @@ fn stands(pid: Pid) -> io::Result<bool> {
 }
 
 impl RunningMysql {
-    /// Copies the data folder to `to`. Clients wait meanwhile.
+    /// Copies the server's data folder to `to` while its process is paused, so clients wait meanwhile.
     pub(crate) async fn copy_still(&self, to: &Path) -> Result<(), EngineError> {
         let from = self.paths().data();
         let to = to.to_path_buf();
@@ -105,7 +105,8 @@ impl RunningMysql {
         let session = self.session();
         for sql in std::iter::once(WAIT).chain(locks.iter().map(String::as_str)) {
             match session.ask("lock the tables for a copy", sql).await {
-                // Go on without the lock, which a client may hold for hours. InnoDB's tables are consistent in the copy anyway.
+                // Copy without locking the non-transactional tables, since a client may hold its own lock for hours. InnoDB's
+                // tables are consistent in the copy anyway.
                 Err(error)
                     if matches!(error.mysql_code(), Some(LOCK_WAIT_TIMEOUT | NO_SUCH_TABLE)) =>
                 {

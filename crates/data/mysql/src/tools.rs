@@ -69,7 +69,7 @@ pub async fn install_in_place(
     })
 }
 
-/// An option with a path.
+/// Builds the command-line option `--name=value` for a path.
 pub(crate) fn option(name: &str, value: &Path) -> OsString {
     let mut option = OsString::from(format!("--{name}="));
     option.push(value);

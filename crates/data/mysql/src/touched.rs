@@ -14,18 +14,18 @@ use crate::words::Words;
 
 /// The binlog positions between which a checksum pass took its consistent snapshot.
 pub(crate) struct Window {
-    /// The GTIDs executed shortly before the snapshot.
+    /// The GTIDs that the server had executed shortly before the checksum pass took its consistent snapshot.
     pub(crate) before: GtidSet,
     /// The GTIDs that the snapshot certainly includes.
     pub(crate) seen: GtidSet,
-    /// The snapshot may include further transactions up to this position.
+    /// The checksum's snapshot may also include transactions that are not in `seen`, up to this binlog position.
     pub(crate) unsure_until: Option<BinlogPlace>,
 }
 
 /// The tables that were changed since shortly before a checksum snapshot. Names are in lower case.
 #[derive(Debug, Default)]
 pub(crate) struct Touched {
-    /// Tables whose rows were changed by a transaction that the snapshot may have.
+    /// The tables whose rows were changed by a transaction that may or may not be in the checksum's snapshot.
     unsure: BTreeSet<(String, String)>,
     /// Tables whose rows were changed after the snapshot.
     later: BTreeSet<(String, String)>,
@@ -88,7 +88,7 @@ impl Touched {
         }
     }
 
-    /// Whether rows were changed by transactions that the snapshot may or may not include.
+    /// Whether any table's rows were changed by a transaction that may or may not be in the checksum's snapshot.
     pub(crate) fn has_unsure_rows(&self) -> bool {
         !self.unsure.is_empty()
     }

@@ -66,7 +66,7 @@ mod tests {
     const OWN: [u8; 16] = [0xab; 16];
     const IN_USE: u8 = 1;
 
-    /// A log with the transactions 1 to 3; where each begins.
+    /// Writes a test binlog with the transactions 1 to 3. Returns the file, and the offset of each transaction.
     fn log(flags: u8) -> (tempfile::NamedTempFile, Vec<u64>) {
         let mut bytes = MAGIC.to_vec();
         bytes.extend(event(FORMAT, 0, flags, &[0; 100]));

@@ -1,7 +1,8 @@
-//! Stored programs that a server has logged in a form which it cannot parse itself.
+//! Detects stored programs (routines, triggers and events) that MySQL or MariaDB wrote to the binlog in a form that it cannot
+//! parse.
 //!
-//! The servers take the marks of executable comments out of a program's body and put no space in their place. So
-//! `INSERT/*!INTO*/t` is logged as one word, and every applier stops there.
+//! The server removes the delimiters of executable comments from a program's body, and puts no space in their place. So
+//! `INSERT/*!INTO*/t` is logged as one word, and every replication applier stops at it.
 
 use quorate_engines::EngineError;
 

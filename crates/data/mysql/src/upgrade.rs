@@ -34,8 +34,8 @@ pub struct MysqlUpgrade {
 }
 
 impl MysqlUpgrade {
-    /// Describes an upgrade, without I/O. `later` is a private server of the target version, whose folder receives the copy.
-    /// `master` is the master user and its password hash, which versions store differently.
+    /// Describes a major version upgrade of MySQL or MariaDB, without I/O. `later` is a private server of the target version, whose
+    /// folder receives the copy of the data. `master` is the master user and its password hash, which versions store differently.
     #[must_use]
     pub fn new(
         from: MysqlPaths,

@@ -14,7 +14,8 @@ use crate::{ADMIN_USER, REPLICATION_USER};
 /// The role that lets the master user write despite `read_only`, in order to free storage.
 pub const FREE_STORAGE_ROLE: &str = "rds_free_storage";
 
-/// How long the server waits for clients' running writes before they are killed. New writes wait meanwhile.
+/// Limits how long making the server read-only waits for clients' running writes, which are then killed. New writes are blocked
+/// during the wait.
 pub(crate) const WAIT: &str = "SET SESSION lock_wait_timeout = 1";
 /// Keeps a session's statements out of the binary log.
 pub(crate) const UNLOGGED: &str = "SET SESSION sql_log_bin = 0";

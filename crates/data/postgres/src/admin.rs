@@ -30,7 +30,7 @@ pub(crate) struct AdminConnections {
 /// Whether the commits of a connection wait for the synchronous standby.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Commits {
-    /// Commits return after the local flush, so the administrator never hangs on a dead standby.
+    /// The connection's commits return after the local WAL flush, so the administrator never hangs on a dead synchronous standby.
     Local,
     /// Commits wait for the synchronous standby, whatever the parameters say.
     Synchronous,

@@ -30,7 +30,8 @@ const DELIVER_WAIT: Duration = Duration::from_secs(2);
 pub enum CancelOutcome {
     /// The request was forwarded to the server.
     Delivered,
-    /// The cancel request was dropped: its backend is committing or gone, or the packet is invalid.
+    /// The cancel request was not forwarded to PostgreSQL: the backend process that it names is committing or gone, or the packet
+    /// is invalid.
     Dropped,
 }
 
@@ -52,7 +53,7 @@ impl RunningPostgres {
         let deliver = async {
             let mut server = TcpStream::connect(listen).await?;
             server.write_all(packet).await?;
-            // The server closes the connection when it has sent the signal.
+            // PostgreSQL closes the connection once it has signalled the backend to cancel its query.
             server.read(&mut [0; 1]).await
         };
         match tokio::time::timeout(DELIVER_WAIT, deliver).await {

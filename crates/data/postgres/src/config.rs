@@ -25,7 +25,7 @@ use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE};
 /// reserve.
 const REPLICATION_LINKS_MIN: u32 = 25;
 
-/// Defaults that the parameter group can override.
+/// Quorate's default PostgreSQL settings, which the parameter group can override.
 const DEFAULTS: [(&str, &str); 12] = [
     // Run pg_cron's jobs in background workers. Otherwise it would connect as each job's user, without a password.
     ("cron.use_background_workers", "on"),
@@ -51,7 +51,7 @@ pub(crate) const CLOSED: &str = "rds.closed";
 /// The configuration file's directives, which must not be accepted as setting names.
 const DIRECTIVES: [&str; 3] = ["include", "include_dir", "include_if_exists"];
 
-/// The configuration of one server.
+/// The configuration of one PostgreSQL server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PostgresConfig {
     /// The address on which the server listens for clients and replicas.
@@ -65,7 +65,7 @@ pub struct PostgresConfig {
     pub tls: TlsFiles,
     /// Whether clients must use TLS (`rds.force_ssl`).
     pub force_ssl: bool,
-    /// How members of `rds_iam` log in.
+    /// The IAM token authentication settings, for members of the role `rds_iam`.
     pub token_logins: TokenLogins,
     /// The server to follow; `None` for one that takes writes.
     pub upstream: Option<Upstream>,
@@ -139,7 +139,7 @@ impl PostgresConfig {
         logical.is_some_and(|v| matches!(v.as_str(), "1" | "on" | "true" | "yes"))
     }
 
-    /// The settings that no parameter overrides.
+    /// The PostgreSQL settings that Quorate enforces. A parameter group cannot override them.
     fn owned(&self, paths: &MemberPaths) -> BTreeMap<&'static str, String> {
         let path = |path: &Path| path.to_string_lossy().into_owned();
         let standby = |name: &String| format!("FIRST 1 (\"{}\")", name.replace('"', "\"\""));

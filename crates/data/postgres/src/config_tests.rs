@@ -210,7 +210,7 @@ proptest! {
     #[test]
     fn any_value_reads_back_as_it_was(value in "[^\0]{0,60}") {
         let rendered = config(&[("application_name", &value)]).render(&paths(), &Modules::default()).unwrap();
-        // Split as PostgreSQL's configuration scanner does: at line feeds only.
+        // Split the rendered configuration into lines as PostgreSQL's parser does: at line feeds only.
         let kept: Vec<&str> = rendered.split('\n').filter(|l| l.starts_with("application_name")).collect();
         prop_assert_eq!(kept.len(), 1);
         prop_assert_eq!(&parse(kept[0])["application_name"], &value);

@@ -7,7 +7,7 @@ use quorate_engines::{EngineError, TimelineId, WalPosition};
 /// The relevant fields of a data folder's control file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControlData {
-    /// In PostgreSQL's words: `shut down`, `in production`, `shut down in recovery`, …
+    /// The database's state as `pg_controldata` prints it: `shut down`, `in production`, `shut down in recovery`, …
     pub state: String,
     /// The database system identifier, which a primary shares with all its physical copies.
     pub system_identifier: u64,
@@ -24,8 +24,8 @@ pub struct ControlData {
     pub floors: BTreeMap<String, u64>,
 }
 
-/// The settings that a follower's must not be below: the name in the control file, that in the configuration file, and
-/// PostgreSQL's default.
+/// The PostgreSQL settings that must be at least as high on a standby as on its primary. Each has its name in the control file, its
+/// name in the configuration file, and its default.
 const FLOORS: [(&str, &str, u64); 4] = [
     ("max_connections setting", "max_connections", 100),
     ("max_worker_processes setting", "max_worker_processes", 8),

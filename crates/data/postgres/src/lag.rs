@@ -15,17 +15,17 @@ pub struct FollowerLag {
     /// An upper bound on the replication lag in milliseconds; 0 if all received WAL is applied. `None` if the replica has neither
     /// applied a commit nor caught up since its start.
     pub ms: Option<u64>,
-    /// Whether the follower is streaming. If not, these figures freeze while the real lag grows.
+    /// Whether the standby is streaming WAL. If not, the reported lag freezes while the real lag grows.
     pub streaming: bool,
     /// Whether WAL replay is paused: on request, or because the upstream has a higher setting, such as `max_connections`. In that
     /// case a restart with the higher value resumes it.
     pub paused: bool,
-    /// Why replay is currently waiting.
+    /// Why the standby's WAL replay is waiting, if it is.
     pub wait: Option<ReplayWait>,
 }
 
 impl RunningPostgres {
-    /// How far a follower lags; `None` on a server that does not follow.
+    /// Queries the replication lag of a PostgreSQL standby or replica. Returns `None` on a primary.
     ///
     /// # Errors
     /// [`EngineError::Sql`], [`EngineError::Unexpected`].

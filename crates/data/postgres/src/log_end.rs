@@ -17,7 +17,7 @@ use crate::wal::Wal;
 pub fn wal_end(data: &Path, control: &ControlData) -> Result<Option<WalPlace>, EngineError> {
     let folder = data.join(LOG_FOLDER);
     let failed = || EngineError::io(format!("read {}", folder.display()));
-    // The control file learns of a promotion only at the next checkpoint.
+    // Take the newest timeline from the history files: the control file records a promotion only at the next checkpoint.
     let mut timeline = control.timeline;
     for entry in fs::read_dir(&folder).map_err(failed())? {
         let name = entry.map_err(failed())?.file_name();

@@ -1,10 +1,10 @@
-//! The modules that servers preload: one keeps cancels from ending a commit's wait for the standby, one runs what RDS lets
-//! its master user do and PostgreSQL only a superuser.
+//! Quorate's C libraries (modules) that PostgreSQL servers preload. One keeps a cancel request from ending a commit's wait for the
+//! standby. The other lets the master user do the things that RDS allows it, but that PostgreSQL reserves for superusers.
 //!
-//! Owns their building; their sources are in `module/`, and say how they work. Quorate carries each module for each major
-//! version, built with it (`build.rs`); where that one does not do, the host's C compiler builds another. Each is tried by the
-//! server's program before any server is given it: one that cannot be loaded would keep every server from starting. Knows
-//! nothing of members.
+//! Owns how they are built. Their sources are in `module/`, and explain how they work. Quorate's binary embeds each library for
+//! each major version (`build.rs`). If the embedded one does not work, the host's C compiler builds another. Each library is
+//! test-loaded by the server's executable before use, since one that fails to load would keep every server from starting. Must not
+//! know of DB instances.
 
 use std::env;
 use std::fs;
@@ -79,8 +79,9 @@ pub(crate) struct Modules {
 }
 
 impl Modules {
-    /// Returns the modules for the host's version, and installs missing ones. `paths` holds an idle data folder for the load
-    /// test. Warns once per process about each unavailable module.
+    /// Returns the paths of Quorate's preloaded libraries for the host's PostgreSQL version, and installs missing ones. `paths`
+    /// holds a data folder without a running server, for testing that a library loads. Warns once per process about each
+    /// unavailable library.
     pub(crate) async fn provide(host: &PostgresHost, paths: &MemberPaths) -> Modules {
         Modules {
             commit_guard: COMMIT_GUARD.provide(host, paths).await,
@@ -178,11 +179,11 @@ impl Module {
 /// The origin of a preloaded library: embedded in Quorate, or compiled on this host.
 enum Origin<'a> {
     Carried(&'a [u8]),
-    /// The module is compiled on this host, from this source and for this major version.
+    /// The preloaded library is compiled on this host, from this C source and for this major version of PostgreSQL.
     Compiler(&'a str, u32),
 }
 
-/// Builds the module under a temporary name, tests that it loads, and renames it into place.
+/// Creates a preloaded library's file under a temporary name, tests that PostgreSQL can load it, and renames it to `module`.
 async fn install(
     host: &PostgresHost,
     paths: &MemberPaths,

@@ -50,7 +50,7 @@ pub struct ReplicationPeer {
     pub pid: i32,
     /// The walsender's state: `startup`, `catchup`, `streaming`, `backup` or `stopping`.
     pub state: String,
-    /// `async`, `potential`, `sync` or `quorum`.
+    /// The follower's `sync_state` in `pg_stat_replication`: `async`, `potential`, `sync` or `quorum`.
     pub sync_state: String,
     /// The WAL position sent to the replica.
     pub sent: Option<WalPosition>,

@@ -115,7 +115,7 @@ impl PostgresServer {
         }
         let running = self.launch(config, None).await?;
         running.wait_listening().await?;
-        // Promoting right away is safe: the server first replays all available WAL.
+        // Promoting the restored server right away is safe: PostgreSQL first replays all available WAL.
         running
             .promote(REPLAY_MAX)
             .await

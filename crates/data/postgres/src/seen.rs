@@ -1,11 +1,11 @@
-//! Which transactions a snapshot sees.
+//! Decides which transactions are visible to a PostgreSQL MVCC snapshot.
 
 /// An MVCC snapshot, with 32-bit transaction ids as the WAL has them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Seen {
     /// The snapshot's `xmax`: no transaction from this id on had ended when the snapshot was taken.
     limit: u32,
-    /// The transactions below `limit` that were still running.
+    /// The ids of the transactions below `limit` that were still running when the MVCC snapshot was taken.
     running: Vec<u32>,
 }
 

@@ -185,7 +185,7 @@ impl SqlServer for RunningPostgres {
 
 /// A major version upgrade: `pg_upgrade`, and the running server whose data it upgrades.
 pub struct PostgresUpgradeTool {
-    /// `pg_upgrade`.
+    /// The runner of `pg_upgrade` for this upgrade.
     pub tool: PostgresUpgrade,
     /// The configuration of the new version's server during the upgrade, when no client can reach it.
     pub later: PostgresConfig,

@@ -80,7 +80,8 @@ async fn administrators(
     admin: &Client,
     known: &BTreeSet<String>,
 ) -> Result<BTreeSet<String>, EngineError> {
-    // Before version 16 no role is a member just for administration, and the `SET` privilege does not exist.
+    // Before PostgreSQL 16 this query finds no user. There, a role cannot be a member of another only to administer it, and the
+    // `SET` privilege does not exist.
     const QUERY: &str = "SELECT r.rolname::text FROM pg_roles r, pg_roles g
          WHERE g.rolname = $1 AND r.rolcanlogin AND NOT r.rolsuper
            AND CASE WHEN current_setting('server_version_num')::int < 160000 THEN false

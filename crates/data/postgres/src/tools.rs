@@ -25,7 +25,7 @@ use crate::{ADMIN_ROLE, locales, logical_slots};
 /// The locales to try for `initdb`, in order of preference. The first one is ours (`locales`); the others sort by byte. So
 /// members on hosts with different C libraries agree on the order in their indexes.
 const LOCALES: [&str; 3] = ["en_US.UTF-8", "C.UTF-8", "C"];
-/// The options that `pg_basebackup` always gets.
+/// The command-line options of every `pg_basebackup` run.
 const COPY: [&str; 3] = ["--checkpoint=fast", "--no-password", "--no-manifest"];
 /// How long reading a control file may take.
 const CONTROLDATA_WAIT: Duration = Duration::from_secs(30);
@@ -55,7 +55,8 @@ struct ToolOutput {
 }
 
 impl PostgresTools {
-    /// The tools for the folder at `paths`, which was made ready by [`MemberPaths::prepare`].
+    /// Creates the runner of PostgreSQL's tools for the server folder at `paths`. `MemberPaths::prepare` must have created that
+    /// folder.
     #[must_use]
     pub fn new(host: PostgresHost, paths: MemberPaths) -> PostgresTools {
         PostgresTools {
@@ -290,10 +291,11 @@ impl PostgresTools {
         }
     }
 
-    /// Has the server's program load a library and nothing else. There must be data, on which no server may run: it is only read.
+    /// Checks that `postgres` can load a shared library, without starting a server. The data folder must be initialized, and no
+    /// server may run on it. It is only read.
     ///
     /// # Errors
-    /// [`EngineError::Tool`] with the reason why it cannot be loaded.
+    /// [`EngineError::Tool`] with the reason why the library cannot be loaded.
     pub(crate) async fn try_library(&self, library: &Path) -> Result<(), EngineError> {
         let preload = preloaded([library].into_iter(), None);
         // `postgres -C` with a runtime-computed setting loads the preload libraries, prints the value, and exits.

@@ -131,7 +131,8 @@ pub async fn keep_up(server: &RunningPostgres, in_each_database: &str) -> Result
     if said_version(&admin).await?.as_deref() == Some(version.as_str()) {
         return Ok(());
     }
-    // The second statement makes the master user's module check role membership.
+    // The last statement of `grants` is a role grant. It makes the master user's module give the `REPLICATION` attribute to the
+    // members of `rds_replication`.
     run(&admin, "grant settings", &grants).await?;
     // Skip databases left invalid by an interrupted drop (`datconnlimit = -2`). They can only be dropped.
     const DATABASES: &str =

@@ -49,7 +49,8 @@ const YEAR_2000_MS: u64 = 946_684_800_000;
 pub(crate) struct Backup {
     /// The position of the first WAL record that the base backup needs.
     pub(crate) start: WalPosition,
-    /// The LSN from which a standby's base backup is consistent. Zero for a primary's, whose WAL has an end-of-backup record.
+    /// For a base backup taken from a standby: the LSN from which its data is consistent. Zero for one taken from a primary, whose
+    /// WAL marks that point with an end-of-backup record.
     pub(crate) consistent_at: WalPosition,
 }
 
@@ -70,7 +71,8 @@ pub(crate) struct Survey {
 pub(crate) struct LastSeen {
     /// The last commit that the snapshot sees.
     pub(crate) at: Option<WalPosition>,
-    /// Whether some earlier commit is, or may be, invisible to the snapshot. Visibility follows WAL order only approximately.
+    /// Whether some commit before `at` in the WAL is, or may be, invisible to the MVCC snapshot. Commits become visible only
+    /// approximately in WAL order.
     pub(crate) has_others: bool,
 }
 
@@ -133,7 +135,7 @@ impl<'a> Wal<'a> {
         Ok(survey)
     }
 
-    /// Reads the log from a backup's start to its end, for the commits that a snapshot sees. Blocks.
+    /// Scans the WAL from a base backup's start on, to find the last commit that the MVCC snapshot `seen` includes. Blocks.
     pub(crate) fn last_seen(&mut self, backup: Backup, seen: &Seen) -> io::Result<LastSeen> {
         /// Commits this close in time may become visible out of WAL order. The real delay until visibility is far shorter.
         const NEAR_US: u64 = 10_000_000;
@@ -181,7 +183,8 @@ impl<'a> Wal<'a> {
         let mut previous = None;
         let mut end = None;
         while let Some(record) = self.record(&mut at)? {
-            // A standby writes into recycled files, so old records may follow its last one.
+            // A standby reuses old WAL files, so stale records may follow its last one. Stop at a record that does not point back
+            // to the previous one.
             if previous.is_some() && number(&record.head, 8, 8) != previous {
                 break;
             }
@@ -189,7 +192,8 @@ impl<'a> Wal<'a> {
             if record.kind() == (XLOG, SWITCH) {
                 at = at.next_multiple_of(self.segment_bytes);
             }
-            // At a page boundary, a server reports the position after the page's header, so do the same.
+            // If the WAL ends at a page boundary, PostgreSQL reports the position after the next page's header as its end. Do the
+            // same.
             end = Some(WalPosition(
                 at + if at.is_multiple_of(PAGE_BYTES) {
                     LONG_HEADER_BYTES
@@ -201,7 +205,8 @@ impl<'a> Wal<'a> {
         Ok(end)
     }
 
-    /// The start of a whole record in one of the last segments, to save parsing gigabytes.
+    /// Finds the start of a complete WAL record in one of the last segment files, so that finding the WAL's end need not parse
+    /// gigabytes.
     fn record_near_end(&mut self, checkpoint: WalPosition) -> io::Result<u64> {
         let mut whole = checkpoint.0;
         let mut begun = checkpoint.0;
@@ -238,7 +243,8 @@ impl<'a> Wal<'a> {
                     LONG_HEADER_BYTES
                 };
                 if flags & CONTINUES == 0 {
-                    // A crash truncated this WAL record, and the restarted server wrote a new record in its place.
+                    // This WAL page does not continue the record: a crash cut the record short, and the restarted server wrote a
+                    // new one here.
                     left = None;
                 }
             }
@@ -302,7 +308,8 @@ impl Record {
     fn data(&self) -> Option<&[u8]> {
         let mut rest = &self.head[RECORD_HEADER_BYTES..];
         loop {
-            // `XLR_BLOCK_ID_…`: short data, long data, an origin, the top-level transaction id.
+            // PostgreSQL's `XLR_BLOCK_ID_…` tags: 255 is short main data, 254 long main data, 253 a replication origin, and 252 the
+            // top-level transaction id.
             match rest.first()? {
                 255 => return rest.get(2..),
                 254 => return rest.get(5..),

@@ -8,22 +8,22 @@ use quorate_base::Epoch;
 /// The wire protocol of clients and servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Protocol {
-    /// PostgreSQL's, version 3.0.
+    /// PostgreSQL's wire protocol, version 3.0.
     Postgres,
-    /// MySQL's and MariaDB's, version 4.1.
+    /// The wire protocol of MySQL and MariaDB, version 4.1.
     Mysql,
 }
 
 /// The class of database servers that a proxy endpoint's clients reach: the writer or the readers. Each has its own pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
-    /// The primary.
+    /// The proxy endpoint leads to the primary, which accepts writes.
     Writer,
     /// A cluster's readers.
     Reader,
 }
 
-/// Settings that may change while clients are connected.
+/// The settings of a DB proxy that may change while clients are connected.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Config {
     /// Whether clients must use TLS. Connections to the database servers always do.

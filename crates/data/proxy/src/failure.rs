@@ -84,7 +84,7 @@ impl Failure {
         matches!(self, Failure::Server { state, .. } if state.starts_with("28"))
     }
 
-    /// Whether a server has no connection to spare.
+    /// Whether the error means that the database server has reached a connection limit.
     pub(crate) fn is_server_full(&self) -> bool {
         matches!(self.codes(), ("53300", _) | (_, 1040 | 1203 | 1226))
     }

@@ -10,9 +10,9 @@ use crate::config::Role;
 /// How a client proves who it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PasswordMethod {
-    /// SCRAM-SHA-256, or either of MySQL's two hashing plugins.
+    /// Clients authenticate with SCRAM-SHA-256 on PostgreSQL, or with either of MySQL's two password hashing plugins.
     Default,
-    /// PostgreSQL's MD5.
+    /// Clients authenticate with PostgreSQL's MD5 password method.
     Md5,
     /// An IAM token, over TLS.
     Token,

@@ -31,7 +31,7 @@ pub trait Proxy: Send + Sync {
     /// Checks a server's health by logging in and out.
     async fn probe(&self, server: SocketAddr, user: &str) -> Result<()>;
 
-    /// Whether the proxy has any connection to this database server.
+    /// Whether the DB proxy has any connection to this database server.
     fn uses(&self, server: SocketAddr) -> bool;
 
     /// The number of connected clients.

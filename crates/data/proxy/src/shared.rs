@@ -23,7 +23,7 @@ const RETRY_REFUSED: Duration = Duration::from_millis(250);
 
 /// A server connection of one wire protocol, with the handling of that protocol's client sessions.
 pub(crate) trait Server: Pooled + Sized {
-    /// The data that the protocol keeps across sessions.
+    /// The protocol-specific state that a DB proxy keeps across its clients' sessions.
     type Cache: Default + Send + Sync;
 
     /// Builds a pooling key (login) with only a user name, and defaults for the rest.

@@ -11,7 +11,7 @@ use crate::template::{RemovalPolicy, Template};
 use crate::types::ResourceType;
 use crate::value::differing;
 
-/// A resource as its last deployment left it.
+/// A CloudFormation stack's resource, in the state of its last deployment.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Deployed {
     /// The CloudFormation resource type's name.

@@ -1,4 +1,4 @@
-//! The one error of this crate.
+//! The error type for invalid CloudFormation templates.
 
 /// An error in a CloudFormation template, as a sentence for its author.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -1,4 +1,4 @@
-//! JSON, and YAML with short tags, within bounds.
+//! Parses CloudFormation templates in JSON, or in YAML with short tags such as `!Ref`, and limits their size and depth.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::value::{depth, fields, items, text, weight};
 pub const TEMPLATE_BYTES_MAX: usize = 1 << 20;
 /// Maximum nesting depth of a template. Quorate's catalog, which stores it, can parse 128 levels.
 pub(crate) const DEPTH_MAX: usize = 64;
-/// Maximum size of a document in memory, after aliases and transforms.
+/// The maximum size of a CloudFormation template in memory, after YAML aliases and transforms are expanded.
 pub(crate) const WEIGHT_MAX: usize = 4 << 20;
 
 /// Parses a JSON or YAML template, and expands short tags such as `!Ref`. Errors name their line.

@@ -62,7 +62,8 @@ pub struct Declared {
     pub kind: String,
     /// The resources that must exist first.
     pub depends_on: BTreeSet<String>,
-    /// The attributes that the template reads, and [`REF`].
+    /// The names of this resource's attributes that the template reads. `REF`, which stands for the value of `Ref`, is always
+    /// included.
     pub attributes: BTreeSet<String>,
     /// `DeletionPolicy`.
     pub on_delete: RemovalPolicy,

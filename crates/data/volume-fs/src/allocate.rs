@@ -69,7 +69,7 @@ impl Allocator {
         self.free_pages + (self.max - self.end)
     }
 
-    /// The number of allocated pages.
+    /// The number of the volume's pages that the file system has allocated.
     pub(crate) fn used(&self) -> u64 {
         self.end - self.free_pages
     }

@@ -1,15 +1,17 @@
-//! Delays consistency points while a `write()` that the kernel split is only partly received.
+//! Delays the volume log's consistency points while a `write()` that the kernel split into FUSE requests is only partly received.
 //!
-//! One `write()` may arrive in pieces. A piece that begins at a page's beginning and ends inside a page opens a hold on its file: what is
-//! written from then on is no consistency point, until the rest is there, or it is known that none will come.
+//! A piece that begins at a page boundary and ends inside a page opens a *hold* on its file. No later write is a consistency point
+//! until the rest has arrived, or is known not to come.
 //!
-//! No further piece will come if one of these happens: the writing thread does something else than reading (a write may make it
-//! read, when its source is mapped memory); another thread does what needs the kernel's lock of the inode all the time (a write,
-//! a truncation, a sync); [`HOLD_MS_MAX`] have passed. A read, `stat` or `close` by another thread shows nothing: they go on
-//! beside a write.
+//! The rest will not come once one of these happens:
+//! - The writing thread does anything but read. A write from mapped memory may make it read.
+//! - Another thread writes, truncates or syncs the file. These hold the kernel's inode lock throughout.
+//! - [`HOLD_MS_MAX`] milliseconds have passed.
 //!
-//! Holds (partly received writes) may overlap without end. So that syncs go on, a hold opens only while the chain of those that
-//! are open is younger than [`CHAIN_MS_MAX`]; otherwise the write waits until none is open.
+//! A read, `stat` or `close` by another thread proves nothing, because these run concurrently with a write.
+//!
+//! Holds could overlap forever, and so block syncs. A new hold therefore opens only if holds have been open continuously for less
+//! than [`CHAIN_MS_MAX`] milliseconds. Otherwise its write waits until none is open.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -21,7 +23,7 @@ pub const CHAIN_MS_MAX: u64 = 20;
 
 #[derive(Debug, Clone, Copy)]
 struct Hold {
-    /// The file offset at which the write's next piece is expected.
+    /// The file offset at which the next piece of this split `write()` call is expected.
     next: u64,
     thread: u32,
     ends: Instant,
@@ -31,7 +33,7 @@ struct Hold {
 #[derive(Debug, Default)]
 pub(crate) struct Holds {
     open: HashMap<u64, Hold>,
-    /// Since when at least one partly received write has been open without a break.
+    /// Since when there has continuously been at least one `write()` call that is only partly received.
     since: Option<Instant>,
 }
 

@@ -34,7 +34,7 @@ pub struct Attributes {
     pub ino: Ino,
     /// Type and permissions, as in `st_mode`.
     pub mode: u32,
-    /// Owner.
+    /// The user id of the file's owner.
     pub uid: u32,
     /// Owner's group.
     pub gid: u32,
@@ -46,7 +46,7 @@ pub struct Attributes {
     pub size: u64,
     /// The number of volume pages allocated to the file.
     pub pages: u64,
-    /// Bytes of a page.
+    /// The volume's page size in bytes.
     pub page_bytes: u64,
     /// The access time. Only explicit updates change it.
     pub atime: SystemTime,
@@ -59,7 +59,7 @@ pub struct Attributes {
 #[derive(Debug)]
 pub(crate) struct Inode {
     pub(crate) attributes: InodeRow,
-    /// The location of the inode's metadata row, and the row's stored content.
+    /// The location of the inode's row in the file system's metadata pages. The next field is the row's stored content.
     pub(crate) row: RowId,
     pub(crate) stored: [u8; INODE_BYTES],
     pub(crate) extents: Extents,

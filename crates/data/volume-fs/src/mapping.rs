@@ -155,8 +155,8 @@ impl State {
         Ok(())
     }
 
-    /// Unmaps the blocks `from..to` of a file. A few pages are freed at once, and many move to an orphan inode that is freed
-    /// gradually.
+    /// Releases the pages that store the blocks `from..to` of a file. If they are few, they are freed at once. If they are many,
+    /// they move to an orphan inode that is freed gradually.
     pub(crate) fn unmap(
         &mut self,
         unit: &mut Unit,
@@ -188,7 +188,7 @@ impl State {
         Ok(())
     }
 
-    /// Cuts `from..to` out of one extent.
+    /// Removes the file blocks `from..to` from one of the file's extents.
     fn unmap_extent(
         &mut self,
         unit: &mut Unit,
@@ -261,7 +261,8 @@ impl State {
         self.space.give(run);
     }
 
-    /// Frees some pages of an orphaned inode, and finally the inode itself. True once it is gone.
+    /// Frees one batch of the pages of an inode that no directory refers to, and the inode itself once it has none. Returns true
+    /// once the inode is gone.
     pub(crate) fn free_some(&mut self, unit: &mut Unit, ino: u64) -> Result<bool, FsError> {
         let Some(inode) = self.inodes.get_mut(&ino) else {
             return Ok(true);

@@ -122,7 +122,7 @@ impl Layers {
         }
     }
 
-    /// The whole page as this write would leave it.
+    /// Returns the full content that a page would have after this write.
     fn after(&self, write: &PageWrite) -> Result<Bytes, PagesError> {
         let page_bytes = self.bases[0].pages.page_bytes();
         Ok(match &write.content {

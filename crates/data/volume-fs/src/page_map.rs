@@ -82,7 +82,7 @@ impl PageMap {
         })
     }
 
-    /// The part of this map whose pages `other` maps too.
+    /// Restricts this page map to the source pages that `other` also maps.
     pub(crate) fn within(&self, other: &PageMap) -> PageMap {
         let pieces = other.runs().flat_map(|run| self.pieces(run));
         pieces

@@ -38,7 +38,7 @@ impl Tag {
     }
 }
 
-/// The location of a metadata row's first slot.
+/// The location of a file system metadata row: its page, and its first slot in that page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct RowId {
     pub(crate) page: u64,

@@ -39,7 +39,7 @@ pub(crate) struct State {
     /// Orphaned inodes, unlinked and not open, whose pages are still to be freed.
     pub(crate) dying: Vec<u64>,
     pub(crate) holds: Holds,
-    /// Whether something was written since the last consistency point.
+    /// Whether the file system has written to the volume since its last consistency point.
     pub(crate) point_owed: bool,
     pub(crate) last: Lsn,
     /// The error that made the file system permanently unwritable, if any.

@@ -33,7 +33,7 @@ fn head(page_bytes: usize) -> [u8; 24] {
     head
 }
 
-/// Writes the head of an empty superblock.
+/// Writes the header of a new file system's superblock, which lists no metadata pages yet.
 pub(crate) fn write_head(unit: &mut Unit, page_bytes: usize) {
     unit.bytes(0, 0, Bytes::copy_from_slice(&head(page_bytes)));
 }
@@ -50,10 +50,11 @@ pub(crate) fn write_run(unit: &mut Unit, index: usize, run: Run) {
     );
 }
 
-/// Reads page 0: the runs of metadata pages, none at all when the volume was never formatted.
+/// Parses the superblock (page 0), and returns the page ranges that hold the file system's metadata. Returns none if the volume was
+/// never formatted.
 ///
 /// # Errors
-/// When there is something else, or a file system of another version or page size.
+/// When the page is not a superblock, or is of another format version or page size.
 pub(crate) fn read(page: &[u8]) -> Result<Option<Vec<Run>>, FsError> {
     if page.iter().all(|byte| *byte == 0) {
         return Ok(None);

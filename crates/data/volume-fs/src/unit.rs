@@ -102,5 +102,5 @@ impl Unit {
     }
 }
 
-/// A name in a folder, shared by the maps that hold it.
+/// A directory entry's file name. It is reference-counted, because several maps hold it.
 pub(crate) type Name = Arc<[u8]>;

@@ -28,7 +28,7 @@ struct World {
     pages: Arc<MemoryPages>,
     fs: FileSystem,
     model: Model,
-    /// The inodes that stay referenced, as the kernel keeps open files referenced.
+    /// The inodes that the test keeps referenced, as the kernel does for open files.
     open: Vec<Id>,
     /// Each past state of the reference model, with the number of volume write batches after which the file system must match it.
     story: Vec<(usize, Model)>,
@@ -330,7 +330,8 @@ impl World {
         self.model.assert_is(&self.fs);
     }
 
-    /// Returns the pages after a crash, and the expected model.
+    /// Simulates a crash at a random point. Returns the volume's surviving pages, and the model that the recovered file system must
+    /// match.
     fn crash(&mut self) -> (MemoryPages, Model) {
         let points = self.pages.crash_points(self.pages.synced());
         // Before the first write batch there is no file system.

@@ -46,7 +46,8 @@ pub(crate) struct Polled<'a> {
     pub(crate) missing: Vec<usize>,
     /// Further pages to prefetch, all from the protection group of the last missing page.
     pub(crate) others: Vec<PageId>,
-    /// Marks the chunk as being fetched. Drop it once `others` are cached, to release waiting readers.
+    /// A guard that marks the read-ahead chunk as being fetched. Drop it once the pages in `others` are cached, to wake the waiting
+    /// readers.
     _under_way: Option<UnderWay<'a>>,
 }
 

@@ -11,7 +11,8 @@ use bytes::Bytes;
 
 use crate::protocol::{Lsn, PageId};
 
-/// Pages that one eviction pass examines, besides two for each excess page. So pinned pages cannot prolong a pass.
+/// The number of cached pages that one eviction pass examines, plus two for each page above the cache's capacity. The bound keeps
+/// pages that cannot be evicted from prolonging a pass.
 const POLLS_MAX: usize = 64;
 
 struct Cached {

@@ -165,7 +165,8 @@ pub(crate) type Copied = Result<CopiedPages, SegmentError>;
 pub(crate) enum Keeps {
     /// Retains the page versions as of the pinned LSN.
     Pages,
-    /// Retains the page versions, and also keeps the log records above the pinned LSN from being coalesced into pages.
+    /// Segments retain the page versions at the pinned LSN. They also retain the log records above it, and do not coalesce those
+    /// into pages.
     Records,
 }
 
@@ -210,7 +211,8 @@ pub struct SegmentStatus {
     pub scl: Lsn,
     /// The newest version of its protection group's set of copies that the segment knows.
     pub membership: MembershipEpoch,
-    /// The durable LSN (VDL) that the segment last learned, with its group's last record at or below it.
+    /// The volume durable LSN (VDL) that the segment last learned, and the LSN of its protection group's last record at or below
+    /// that.
     pub complete: Complete,
     /// The LSN up to which the segment's records are applied to its pages.
     pub coalesced: Lsn,
@@ -220,11 +222,11 @@ pub struct SegmentStatus {
     pub bytes: u64,
     /// Pages copied from a peer so far, while the segment is being rebuilt.
     pub pages_copied: Option<u64>,
-    /// The segment's error, if it is unhealthy.
+    /// A description of the segment's failure; none while it is healthy.
     pub trouble: Option<String>,
 }
 
-/// Why a segment fails a request.
+/// Why a volume segment could not carry out an RPC request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum SegmentError {
     /// The protocol rejects the request, as for a stale epoch.

@@ -17,7 +17,7 @@ pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to wait for further segments' responses once each protection group has responded.
 pub(crate) const MORE_ANSWERS: Duration = Duration::from_millis(50);
 
-/// Queries a volume's segments for their progress, and holds page versions for a view.
+/// Queries a volume's segments for their progress, and makes them retain the page versions that one read snapshot (view) needs.
 pub(crate) struct Finder {
     pub(crate) caller: Arc<Caller>,
     pub(crate) layout: Layout,
@@ -34,8 +34,8 @@ impl Finder {
         }
     }
 
-    /// Finds a durable LSN, and has the segments retain its page versions. Also returns each protection group's last record at or
-    /// below that LSN.
+    /// Finds a durable LSN at which the volume can be read, and makes the segments retain the page versions as of that LSN. Also
+    /// returns each protection group's last record at or below it.
     pub(crate) async fn find(&self) -> Option<(Lsn, BTreeMap<GroupIndex, Lsn>)> {
         let mut known: BTreeMap<GroupIndex, Lsn> = BTreeMap::new();
         let mut answering = BTreeSet::new();
@@ -64,7 +64,7 @@ impl Finder {
         self.bound(&self.statuses().await)
     }
 
-    /// Computes the upper bound on acknowledged LSNs ([`Finder::reached`]) from these segment statuses.
+    /// Computes from these segment statuses an LSN that no acknowledged write exceeds. See [`Finder::reached`].
     pub(crate) fn bound(&self, statuses: &[(SegmentId, SegmentStatus)]) -> Option<Lsn> {
         let mut bound = Lsn(0);
         for (index, group) in &self.layout.groups {
@@ -142,8 +142,8 @@ impl Finder {
         None
     }
 
-    /// Asks every node to retain the page versions at an LSN. Waits only for the nodes in `answering`, so other nodes may not
-    /// retain them.
+    /// Asks every node of the volume to retain the page versions as of the LSN `at`, or to release them if it is none. Waits only
+    /// for the nodes in `answering`, so the others may not retain them.
     pub(crate) async fn hold(&self, at: Option<Lsn>, answering: &BTreeSet<Place>) {
         self.hold_and_keep(at, Keeps::Pages, answering).await;
     }

@@ -17,9 +17,9 @@ pub const VOLUME_FORMAT: u32 = FORMAT_2;
 /// A volume's page size and protection groups, and the nodes that hold its segments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Layout {
-    /// The volume.
+    /// The id of the volume that this layout describes.
     pub volume: VolumeId,
-    /// Bytes of a page.
+    /// The volume's page size, in bytes.
     pub page_bytes: u32,
     /// The number of pages in a protection group of the initial size. Later groups may be larger.
     pub pages_per_group: u64,
@@ -43,7 +43,7 @@ pub struct GroupLayout {
 /// A node that holds a segment, and its RPC address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Place {
-    /// The node.
+    /// The id of the node that holds the segment.
     pub node: NodeId,
     /// The node's address for internal RPCs.
     pub address: SocketAddr,

@@ -49,8 +49,8 @@ impl Reading {
         Err(PagesError::Unavailable(why))
     }
 
-    /// As `list`, plus the page ranges that may have changed after `since`. Each segment is asked once: the caller can do without
-    /// this result.
+    /// Lists the next batch of a protection group's pages like `list`, and also the page ranges that may have changed after the LSN
+    /// `since`. Each segment is tried only once, because the caller can do without this result.
     pub(crate) async fn list_changes(
         &self,
         group: GroupIndex,

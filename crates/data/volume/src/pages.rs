@@ -10,9 +10,10 @@ use bytes::Bytes;
 
 use crate::protocol::{Lsn, PageId};
 
-/// Pages in one ordered log. Calls block; they come from many threads.
+/// An Aurora volume as a file system sees it: pages whose writes go through one ordered log. Calls block, and may come from many
+/// threads.
 pub trait Pages: Send + Sync + 'static {
-    /// Bytes of a page: a power of two, 4,096 to 65,536.
+    /// The volume's page size in bytes: a power of two from 4,096 to 65,536.
     fn page_bytes(&self) -> usize;
 
     /// The volume's capacity in pages. Every page below it is readable.
@@ -55,10 +56,10 @@ pub trait Pages: Send + Sync + 'static {
     fn sync(&self, lsn: Lsn) -> Result<(), PagesError>;
 }
 
-/// One change of one page.
+/// A write to one page of a volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PageWrite {
-    /// Which page.
+    /// The page to write.
     pub page: PageId,
     /// The change to the page.
     pub content: Content,
@@ -71,7 +72,7 @@ pub enum Content {
     Bytes {
         /// The byte offset in the page. The data must end within the page.
         offset: usize,
-        /// The new bytes.
+        /// The bytes to write into the page.
         data: Bytes,
     },
     /// The page becomes all zeros, and its space is freed.
@@ -81,7 +82,7 @@ pub enum Content {
 /// Whether an atomic batch of writes ends at a consistency point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Point {
-    /// A consistency point: recovery may end here.
+    /// The batch of writes ends at a consistency point, so crash recovery may end after it.
     Consistent,
     /// Not a consistency point, as after half of a database page: recovery must not end here.
     Inside,
@@ -102,7 +103,7 @@ pub enum PagesError {
     /// The volume was opened as a read-only snapshot.
     #[error("this view of the volume is read-only")]
     ReadOnly,
-    /// Too few segments answer, or a disk failed.
+    /// The volume is unavailable: too few of its segments answer, or a disk failed.
     #[error("the volume does not answer: {0}")]
     Unavailable(String),
 }

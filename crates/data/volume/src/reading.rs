@@ -20,9 +20,9 @@ const HEDGE_AFTER: Duration = Duration::from_millis(30);
 /// Extra delay for each requested page before a read is hedged. A recovery reads large chunks on busy CPUs, and each hedge would
 /// double that work.
 const HEDGE_PER_PAGE: Duration = Duration::from_millis(1);
-/// Longest wait for one segment's answer.
+/// The timeout for one segment's reply to a page read.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// Pause before all segments are tried once more.
+/// The backoff after a page read has failed on every segment, before all are tried again.
 const TRY_AGAIN: Duration = Duration::from_millis(100);
 /// The overall timeout for a read, including retries.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
@@ -34,12 +34,13 @@ pub(crate) const PAGES_MAX: usize = 256;
 pub(crate) struct ReadPoint {
     /// The LSN as of which pages are read.
     pub(crate) at: Lsn,
-    /// The group's last record at or below `at`. Pages are requested as of this LSN, from any segment that has it: one that
-    /// missed the last recovery may hold void records between the two.
+    /// The LSN of the protection group's last record at or below `at`. Pages are requested as of this LSN, from any segment that
+    /// has reached it. `at` is not used, because a segment that missed the last recovery may hold truncated records between the two
+    /// LSNs.
     pub(crate) need: Lsn,
 }
 
-/// Reads a volume's pages from its segments.
+/// The client that reads an Aurora volume's pages from its segments.
 pub(crate) struct Reading {
     pub(crate) caller: Arc<Caller>,
     layout: RwLock<Layout>,

@@ -165,7 +165,7 @@ impl VolumeView {
         }
     }
 
-    /// Enables read-ahead, with so many bytes of pages in memory.
+    /// Enables read-ahead for this volume snapshot, with a page cache of `cache_bytes`.
     #[must_use]
     pub fn reading_ahead(mut self, cache_bytes: usize) -> VolumeView {
         self.memory = Some(ReadAheadCache {
@@ -188,7 +188,7 @@ impl VolumeView {
         self.reading.sizes().pages
     }
 
-    /// The protection groups that the read view has.
+    /// The indexes of the protection groups that this volume snapshot covers.
     #[must_use]
     pub fn groups(&self) -> Vec<GroupIndex> {
         self.tails.keys().copied().collect()

@@ -31,7 +31,7 @@ enum Api {
     Sql,
 }
 
-/// An action with its parameters, in AWS's words.
+/// A call that the web console makes to an AWS API: the region, the service, and the action with its parameters under AWS's names.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AwsCall {

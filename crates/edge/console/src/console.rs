@@ -1,4 +1,4 @@
-//! The console's requests and their answers.
+//! The web console's HTTP request handlers.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -48,7 +48,7 @@ pub(crate) const VIEW: &str = "ViewConsole";
 /// An access key's id, and its session token.
 pub(crate) type KeyName = (String, Option<String>);
 
-/// A request of a browser.
+/// The session token and connection details of one browser request to the console.
 struct Visit {
     session: String,
     peer: SocketAddr,

@@ -34,7 +34,7 @@ const CLOUDWATCH: &str = "quorate_cloudwatch_last_average_value";
 /// One metric's samples by their labels, oldest first.
 type Series = BTreeMap<String, VecDeque<(UnixMillis, f64)>>;
 
-/// Samples by metric.
+/// The last hour's samples of each metric that the web console plots, by metric name.
 #[derive(Debug, Serialize)]
 pub(crate) struct RecentMetrics(BTreeMap<&'static str, Series>);
 

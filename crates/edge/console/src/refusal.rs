@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use http::StatusCode;
 
-/// A refusal. The page has its own words for the codes that it knows.
+/// Why the web console's server refuses a request. The page in the browser shows its own text for the error codes that it knows.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
     #[error(

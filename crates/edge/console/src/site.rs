@@ -6,7 +6,7 @@ use quorate_base::{Boxed, NodeId, RegionName, ZoneName};
 
 use crate::board::Board;
 
-/// The regions behind one gateway. Errors are sentences for the user.
+/// The web console's interface to the regions behind one gateway. Errors are messages for the user.
 pub trait Site: Send + Sync {
     /// Keeps `board`, the state that the console shows, up to date. The future is polled only while a browser watches.
     fn watch<'a>(&'a self, board: &'a Board) -> Boxed<'a, ()>;
@@ -40,7 +40,7 @@ pub enum Action {
         /// The operation on the zone's nodes.
         verb: Verb,
     },
-    /// Acts on one node.
+    /// Kills, starts, pauses or resumes one node.
     Node {
         /// The target node.
         node: NodeId,
@@ -71,7 +71,7 @@ pub enum Action {
 pub enum Verb {
     /// SIGKILL.
     Kill,
-    /// Start the nodes that are down.
+    /// Starts those of the targeted nodes that are down.
     Start,
     /// SIGSTOP.
     Pause,
@@ -82,7 +82,7 @@ pub enum Verb {
 /// The last lines of one log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct LogTail {
-    /// The node, and which of its logs.
+    /// A label that names the node and its log.
     pub name: String,
     /// The log's lines, oldest first.
     pub lines: Vec<String>,

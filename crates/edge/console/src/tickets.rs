@@ -19,7 +19,7 @@ pub const SIGNING_NAME: &str = "quorate-console";
 /// The response to a request for a console ticket.
 #[derive(Serialize, Deserialize)]
 pub struct Ticket {
-    /// A secret that opens one session.
+    /// The secret with which a browser opens one console session.
     pub ticket: String,
     /// The ticket's lifetime in seconds.
     pub valid_s: u64,

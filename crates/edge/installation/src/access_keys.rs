@@ -22,7 +22,7 @@ pub fn generate() -> Credentials {
 /// The environment variables that preset the first access key: its id, and its secret.
 pub const KEY_VARIABLES: [&str; 2] = ["QUORATE_ACCESS_KEY_ID", "QUORATE_SECRET_ACCESS_KEY"];
 
-/// The preset access key from this file, or else from the environment.
+/// Reads the access key that the operator has preset, from `file` or else from environment variables. None if neither gives one.
 pub fn chosen(file: Option<&Path>) -> anyhow::Result<Option<Credentials>> {
     let variables =
         KEY_VARIABLES.map(|name| std::env::var(name).ok().filter(|value| !value.is_empty()));

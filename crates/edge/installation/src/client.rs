@@ -64,7 +64,7 @@ impl Call {
         }
     }
 
-    /// `GetSecretValue`.
+    /// Builds a call to Secrets Manager's `GetSecretValue` for the secret with this ARN.
     pub fn secret_value(arn: &str) -> Call {
         Call::secrets("GetSecretValue", &serde_json::json!({ "SecretId": arn }))
     }

@@ -1,4 +1,4 @@
-//! The configuration file: one struct, checked before anything starts.
+//! Quorate's configuration file, which is parsed into one struct and validated before anything starts.
 
 mod validation;
 
@@ -29,7 +29,7 @@ const PUBLISHED_PORTS: (u16, u16) = (15_432, 15_463);
 /// The default loopback addresses for endpoints that cannot share the common address. Nodes use those from 127.0.1.0 on.
 const OWN_ADDRESSES: AddressRange = AddressRange::loopback([127, 77, 0, 0], 24);
 
-/// All settings. Every one has a default; the file names those that differ.
+/// All of Quorate's configuration settings. Each has a default, so the file needs to name only those that differ.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
@@ -285,7 +285,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Reads the file, or takes the defaults when there is none to read.
+    /// Reads and validates the configuration file at `path`. Without a path, returns the defaults.
     pub fn load(path: Option<&Path>) -> anyhow::Result<Config> {
         let mut config: Config = match path {
             None => Config::default(),
@@ -367,7 +367,7 @@ impl Config {
         }
     }
 
-    /// The names under which clients reach endpoints, besides the endpoints' own.
+    /// The configured host names by which clients reach endpoints, besides each endpoint's own DNS name.
     pub fn further_names(&self) -> Vec<String> {
         self.endpoint_names
             .iter()

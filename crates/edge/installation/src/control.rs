@@ -18,13 +18,13 @@ pub const LINE_BYTES_MAX: u64 = 1 << 20;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ZoneAction {
-    /// Tell the state of all zones.
+    /// Lists the state of the nodes of all zones.
     List,
-    /// SIGKILL to its nodes and engines.
+    /// Sends SIGKILL to the zone's nodes and their engines.
     Kill(ZoneName),
-    /// Start its nodes.
+    /// Starts the zone's nodes.
     Start(ZoneName),
-    /// SIGSTOP to its nodes and engines.
+    /// Sends SIGSTOP to the zone's nodes and their engines.
     Pause(ZoneName),
     /// SIGCONT to its nodes and engines.
     Resume(ZoneName),
@@ -39,16 +39,16 @@ pub enum ZoneAction {
 pub struct ZoneRow {
     /// Its zone.
     pub zone: ZoneName,
-    /// Its name.
+    /// The node's name.
     pub node: NodeId,
     /// `running`, `paused` or `down`.
     pub state: String,
-    /// When a command last killed or paused it; none while it runs.
+    /// When a command last killed or paused the node; none while it runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<UnixMillis>,
     /// Its process, while it has one.
     pub pid: Option<i32>,
-    /// Its engines' processes.
+    /// The processes of the database engines that run on the node.
     pub engines: Vec<EngineProcess>,
     /// The PIDs of the FUSE processes that serve Aurora volumes on this node.
     pub mounts: Vec<i32>,

@@ -28,7 +28,7 @@ const COMMAND_TIMEOUT: &str = "60";
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum KeySource {
-    /// A file.
+    /// The root key is read from this file.
     File(PathBuf),
     /// The systemd credential of this name.
     Credential(String),
@@ -97,7 +97,7 @@ impl RootKeys {
         })
     }
 
-    /// Checks that the root keys decrypt a node's data key. Changes nothing.
+    /// Checks that one of the configured root keys decrypts the data key in this node folder. Changes nothing.
     pub fn check(&self, node: &Path) -> anyhow::Result<()> {
         self.open(node).map(drop)
     }

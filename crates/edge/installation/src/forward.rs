@@ -19,7 +19,7 @@ const OWN_SERVICES: [&str; 5] = ["dynamodb", "elasticache", "fis", "rds", "rds-d
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Forward {
-    /// As in `http://127.0.0.1:5000`.
+    /// The upstream endpoint's URL, as in `http://127.0.0.1:5000`.
     pub url: String,
     /// A file in the form of `~/.aws/credentials` with the key that the endpoint takes. Emulators need none.
     #[serde(default, skip_serializing_if = "Option::is_none")]

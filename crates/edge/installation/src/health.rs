@@ -1,4 +1,4 @@
-//! Calls without a signature or a body, as to `/health`.
+//! An HTTP client for the gateway's paths that need no signature and no body, such as `/health`.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -43,7 +43,7 @@ pub fn host_config(layout: &Layout) -> Option<PathBuf> {
     Some(config_file(layout)).filter(|file| is_host && file.exists())
 }
 
-/// The configuration in the file that was `named`, or else the host's own, or else the defaults.
+/// Loads Quorate's configuration from the file `named`, or else from the host's own file. Without either, the defaults apply.
 pub fn load_config(layout: &Layout, named: Option<&Path>) -> anyhow::Result<Config> {
     Config::load(named.or(host_config(layout).as_deref()))
 }
@@ -89,7 +89,7 @@ fn check_own(address: SocketAddr) -> anyhow::Result<()> {
 pub struct Inviter<'a> {
     /// The region's certificate authority.
     pub ca: &'a CertificateAuthority,
-    /// Its nodes.
+    /// The map of the region's nodes.
     pub map: &'a RegionMap,
     /// The region's record of node addresses and revocations, with the current generation of each node's join token.
     pub directory: &'a Directory,

@@ -100,7 +100,7 @@ impl Layout {
         Ok(Layout { root })
     }
 
-    /// The folder itself.
+    /// The path of the data folder.
     pub fn root(&self) -> &Path {
         &self.root
     }

@@ -14,12 +14,12 @@ use quorate_aurora::mount::MOUNT_COMMAND;
 /// How long killed processes may take to disappear.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// An engine under a node.
+/// A database server that runs as a descendant of a node's process.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EngineProcess {
-    /// Its first process.
+    /// The PID of the database server's main process.
     pub pid: i32,
-    /// Its data folder.
+    /// The database server's data folder.
     pub data: PathBuf,
 }
 

@@ -21,7 +21,7 @@ pub struct GatewayRegion {
     pub identity: Identity,
     /// The client for the region's catalog.
     pub remote: Arc<Remote>,
-    /// The RPC client for its nodes.
+    /// The RPC client for the region's nodes.
     pub caller: Arc<Caller>,
 }
 
@@ -56,7 +56,7 @@ impl GatewayRegion {
         Surveyor::new(self.remote.catalog(), self.caller.clone())
     }
 
-    /// As in `us-east-1`.
+    /// The region's name, as in `us-east-1`.
     pub fn name(&self) -> &RegionName {
         &self.identity.map.region
     }

@@ -15,9 +15,9 @@ use crate::config::Config;
 pub enum Destination {
     /// An SNS topic, by its ARN.
     Topic(String),
-    /// CloudWatch Logs.
+    /// The logs go to CloudWatch Logs.
     Logs,
-    /// Firehose.
+    /// The logs go to Firehose.
     Firehose,
 }
 

@@ -1,4 +1,4 @@
-//! Laying out a region: addresses, certificate authority, identities.
+//! Sets up a new region's folder: its nodes' addresses, its certificate authority, and the identities of its nodes and gateway.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::fs::PermissionsExt;

@@ -25,9 +25,9 @@ pub struct TlsOffer {
     pub host: Option<String>,
     /// The operator's certificate.
     pub files: Option<CertificateFiles>,
-    /// Whether other hosts must use TLS.
+    /// Whether clients on other hosts must use TLS to call the API.
     pub is_required: bool,
-    /// Whether it listens beyond loopback.
+    /// Whether the API listens on an address other than loopback.
     pub is_exposed: bool,
 }
 

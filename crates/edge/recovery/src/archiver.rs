@@ -60,7 +60,7 @@ pub struct CatalogArchiver {
 struct State {
     /// The id of the catalog timeline whose newest backup in the archive this process has verified as this region's own.
     confirmed: Option<u32>,
-    /// The catalog as this process last stored it.
+    /// The catalog's content as this process last backed it up to the archive.
     stored: Draft,
     checked_at: Option<Instant>,
     /// Whether the archive was empty, or older than the catalog, at the last check.

@@ -26,7 +26,8 @@ struct MissingBackup {
     kind: String,
     resource: String,
     since: UnixMillis,
-    /// The withdrawn backup's records, kept in case its objects return. None for an archived log, which cannot be reinstated.
+    /// The catalog record of a backup that was hidden because archive objects are missing, kept in case they return. None for an
+    /// archived log, which cannot be reinstated.
     set_aside: Option<SetAside>,
 }
 
@@ -120,7 +121,8 @@ pub(crate) async fn set_aside(
     .await
 }
 
-/// Puts back the backups whose objects have returned, and forgets those that have been missing for long.
+/// Reinstates the hidden backups whose missing archive objects have returned. Drops the records of those that have been missing for
+/// `KEEP_MS`.
 pub(crate) async fn put_back(archive: &Archive, catalog: &Catalog) -> Result<(), CatalogError> {
     for stored in catalog.view().list::<MissingBackup>()? {
         let returned = stored.record.returned(archive).await;

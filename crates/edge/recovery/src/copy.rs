@@ -25,18 +25,18 @@ const COMPRESSION_LEVEL: i32 = 1;
 /// A snapshot of a region's catalog.
 #[derive(Serialize, Deserialize)]
 pub struct CatalogCopy {
-    /// The region.
+    /// The region whose catalog was backed up.
     pub region: RegionName,
     /// The id of the catalog's timeline. As in PostgreSQL, each disaster recovery starts a new one.
     pub history: String,
-    /// When the catalog's timeline began, at the region's creation or at a disaster recovery.
+    /// When this catalog timeline began. A timeline begins when the region is created, and at each disaster recovery.
     pub since: UnixMillis,
     /// When this backup of the catalog was made.
     pub written_at: UnixMillis,
     pub(crate) token: u64,
     /// The catalog records that describe the resources' backups, compressed but not encrypted.
     backups: Vec<u8>,
-    /// All records, compressed and encrypted. Empty while the region has no key.
+    /// All catalog records, compressed and encrypted. Empty while the region has no archive key.
     encrypted: Vec<u8>,
 }
 

@@ -27,7 +27,7 @@ const POLL_EVERY: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_secs(300);
 const SUBJECT: &str = "unsealed backups";
 
-/// The keys that a region's catalog holds.
+/// The archive encryption keys that a region's catalog holds.
 pub struct RegionKeys(pub View);
 
 impl RegionKeys {

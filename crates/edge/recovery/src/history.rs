@@ -70,7 +70,7 @@ impl ArchiveHistory {
             .try_for_each(|service| service.fork(catalog, now))
     }
 
-    /// This record of the catalog's backups as it was at the previous backup, if there was one.
+    /// A copy of this record with the previous catalog backup's number; none if there was no previous backup.
     pub(crate) fn before_last_copy(&self) -> Option<ArchiveHistory> {
         (self.copy > 1).then(|| ArchiveHistory {
             copy: self.copy - 1,

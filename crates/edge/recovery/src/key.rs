@@ -166,9 +166,9 @@ pub enum KeyState {
     None,
     /// The data folder has the region's archive key.
     Here,
-    /// The data folder has no key file.
+    /// The region has an archive key, but this data folder has no key file.
     Elsewhere,
-    /// The data folder's file is another key, or damaged.
+    /// The data folder's key file is damaged, or holds a key other than the region's archive key.
     Differs,
 }
 

@@ -52,7 +52,8 @@ pub struct RestoreOptions {
     pub histories: Vec<String>,
     /// The new nodes, each as `NODE=IP:PORT`. If empty, the region's former nodes are recreated on this machine.
     pub nodes: Vec<String>,
-    /// Instead of `nodes`: hosts that run `quorate host`, this one first.
+    /// The addresses of the hosts that will run the restored region under `quorate host`, this host first. It is an alternative to
+    /// `nodes`.
     pub hosts: Vec<IpAddr>,
     /// Whether the restore goes ahead although some resources will fail, because their archive objects are missing.
     pub despite_damage: bool,
@@ -61,11 +62,11 @@ pub struct RestoreOptions {
 /// The state of one region's restore from the archive, kept in its folder until all resources are restored.
 #[derive(Serialize, Deserialize)]
 pub struct Restoration {
-    /// The region.
+    /// The region that is being restored.
     pub region: RegionName,
-    /// The timestamp of the catalog's backup.
+    /// The timestamp of the catalog backup from which the region is restored.
     pub as_of: UnixMillis,
-    /// Whether its nodes run on this machine.
+    /// Whether the restored region's nodes run on this machine.
     pub is_local: bool,
     /// Whether the nodes run under `quorate host`. Then only the first host is set up, and the others join it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -1,4 +1,5 @@
-//! Finds damage in the archive before a restore does. It cannot be repaired, so the operator is told.
+//! Scrubs the backup archive: finds damaged objects before a restore needs them. Damage cannot be repaired, so the operator gets a
+//! warning.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -59,7 +60,8 @@ struct Scrub {
 impl Scrub {
     async fn round(&mut self, voter: &Arc<Replica>) -> Result<Option<String>, CatalogError> {
         let mut found = Vec::new();
-        // Check twice: a backup that expired during the first pass looks damaged, but is no longer listed in the second.
+        // Check the backups a second time if some look damaged. A backup that expired during the first pass lacks objects, but the
+        // second pass no longer lists it.
         for _ in 0..2 {
             found.clear();
             for backup in listed(&Draft::of(voter.catalog().view()))? {

@@ -38,12 +38,12 @@ const LOCAL_TABLES: [&str; 15] = [
     "fis/cut",
 ];
 
-/// One backup of an archive, with its service.
+/// One backup in an archive, with the kind of resource that it belongs to.
 #[derive(Serialize)]
 pub struct Listed {
-    /// The kind of its resource.
+    /// The kind of resource that was backed up, as in `instance`.
     pub kind: &'static str,
-    /// The backup.
+    /// The backup's name, restorable times and archive objects.
     #[serde(flatten)]
     pub backup: Archived,
     #[serde(skip)]
@@ -90,7 +90,7 @@ pub(crate) fn outlooks(
     Ok(all)
 }
 
-/// The part of a catalog that is backed up.
+/// Removes from a catalog the tables that are not backed up.
 pub(crate) fn lasting(mut catalog: Draft) -> Draft {
     catalog.drop_tables(&LOCAL_TABLES);
     catalog.drop_tables(&SERVICES.map(Recoverable::local_tables).concat());

@@ -88,8 +88,8 @@ impl Survival {
                 shut_out(&mut plan.directory, &plan.lost, GAP);
                 catalog.put(DIRECTORY_ID, &plan.directory);
             }
-            // Advance the node directory's version by less on a host without the catalog voter, so that the recovered catalog's
-            // directory supersedes this host's copy.
+            // This host does not have the surviving zone's catalog voter. Advance its copy of the node directory by a smaller
+            // version step, so that the recovered catalog's directory supersedes it.
             None => shut_out(&mut plan.directory, &plan.lost, GAP / 100),
         }
         Ok(plan)
@@ -123,7 +123,8 @@ impl Survival {
         })?;
         ensure!(!catalog.list::<NodeRecord>()?.is_empty(), lacks);
         self.learn(catalog.read(DIRECTORY_ID)?.unwrap_or_default());
-        // Start a new catalog timeline: the surviving zone's catalog may be older than its backups in the archive.
+        // Start a new timeline of catalog backups, because the surviving zone's copy of the catalog may be older than those already
+        // in the archive.
         let history = catalog
             .read(ArchiveHistory::ID)?
             .unwrap_or_else(|| ArchiveHistory::first(identity.root_pem()));

@@ -55,7 +55,7 @@ pub fn find_listener(at: SocketAddrV4) -> io::Result<Option<OwnedFd>> {
         };
         let process = pidfd_open(pid, PidfdFlags::empty())?;
         let socket = pidfd_getfd(&process, descriptor, PidfdGetfdFlags::empty())?;
-        // Verify the inode: the process may have closed the descriptor and reused its number.
+        // Verify the socket's inode: its owning process may have closed the file descriptor, and reused the number.
         let is_it = sockets::inode_of(&socket)? == inode;
         return Ok(is_it.then_some(socket));
     }

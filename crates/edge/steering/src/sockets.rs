@@ -21,7 +21,7 @@ use netlink_sys::{Socket, SocketAddr};
 /// Buffer size for one response of the kernel, which lists many sockets.
 const ANSWER_BYTES: usize = 64 << 10;
 
-/// The server's side of a connection.
+/// The server-side socket of a TCP connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Connection {
     id: SocketId,
@@ -32,9 +32,9 @@ pub struct Connection {
 /// The owner of a connection's server-side socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Owner {
-    /// The server has not accepted it yet.
+    /// The socket has no owner, because the server has not accepted the connection yet.
     Nobody,
-    /// A process of this user has it.
+    /// A process with this user id owns the socket.
     User(u32),
 }
 

@@ -30,25 +30,25 @@ pub use cloudwatch::record_status;
 pub use disks::report_disk;
 pub use resources::Resource;
 
-/// Interval for polling a region's leader.
+/// The interval at which the metrics page refreshes a region's status from the catalog's leader.
 const REFRESH_EVERY: Duration = Duration::from_secs(5);
 
 /// The metrics page counts as unused if it was not scraped for this long.
 const READ_WITHIN: Duration = Duration::from_secs(90);
 
-/// The sources of the metrics page.
+/// The gateway's Prometheus metrics page, with the counters and cached region statuses that it is rendered from.
 pub struct Metrics {
     relay: Relay,
     counters: Arc<Counters>,
     regions: Mutex<BTreeMap<RegionName, RegionStatus>>,
     health: Mutex<BTreeMap<RegionName, Samples>>,
     newest: Mutex<BTreeMap<RegionName, Batch>>,
-    /// When the page was last read; none before.
+    /// When the metrics page was last scraped; none before the first scrape.
     read_at: Mutex<Option<Instant>>,
 }
 
 impl Metrics {
-    /// Creates the metrics page, with no region added yet.
+    /// Creates the gateway's Prometheus metrics page, with no region added yet.
     pub fn new(relay: Relay, counters: Arc<Counters>) -> Metrics {
         Metrics {
             relay,
@@ -60,7 +60,7 @@ impl Metrics {
         }
     }
 
-    /// Keeps a region's figures fresh until the future is dropped.
+    /// Periodically refreshes a region's status and samples for the metrics page, until the future is dropped.
     pub async fn follow(
         self: Arc<Self>,
         region: RegionName,

@@ -63,7 +63,7 @@ impl fmt::Display for AccountId {
 /// `arn:aws:SERVICE:REGION:ACCOUNT:RESOURCE`, taken apart.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Arn {
-    /// The service's signing name, as in `rds`.
+    /// The ARN's service, as in `rds`. It equals the service's signing name.
     pub service: String,
     /// The region that holds the resource.
     pub region: RegionName,

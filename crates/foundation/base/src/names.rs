@@ -88,7 +88,7 @@ impl RegionName {
 }
 
 impl ZoneName {
-    /// The letter that tells this zone from its region's others.
+    /// The last letter of the zone's name, as in `a` for `us-east-1a`.
     #[must_use]
     pub fn letter(&self) -> char {
         char::from(

@@ -1,4 +1,4 @@
-//! Wall-clock instants as records carry them.
+//! Wall-clock timestamps, as catalog records store them.
 
 use std::fmt;
 use std::sync::LazyLock;
@@ -63,7 +63,7 @@ impl UnixMillis {
         UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
     }
 
-    /// `2026-11-23T01:02:03.456Z`, the form of AWS's Query answers.
+    /// Formats the timestamp as AWS's Query responses do, as in `2026-11-23T01:02:03.456Z`.
     #[must_use]
     pub fn to_iso8601(self) -> String {
         let millis = i64::try_from(self.0).unwrap_or(i64::MAX);

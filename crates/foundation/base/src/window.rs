@@ -78,7 +78,7 @@ pub enum WindowFault {
     Overlap,
 }
 
-/// A time window that repeats daily or weekly.
+/// A daily backup window or a weekly maintenance window.
 #[derive(Clone, Copy)]
 struct Span {
     from: u64,

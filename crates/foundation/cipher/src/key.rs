@@ -22,7 +22,7 @@ pub struct Key(pub(crate) [u8; 32]);
 /// Why a key or a ciphertext cannot be used.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncryptionError {
-    /// The text is no key.
+    /// The text is not a valid encryption key.
     #[error("this is not a key: a key is `{TEXT_PREFIX}` and 64 hexadecimal digits")]
     NoKey,
     /// The bytes were encrypted with another key, or changed since.

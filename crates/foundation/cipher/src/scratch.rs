@@ -18,7 +18,7 @@ pub struct ScratchFile(EncryptingWriter<Arc<File>>);
 /// Reads a [`ScratchFile`], and keeps it alive.
 pub type ScratchReader = DecryptingReader<Stretch>;
 
-/// A part of a file that several readers share.
+/// A reader's remaining byte range of a temporary file that several readers share.
 pub struct Stretch {
     file: Arc<File>,
     left: Range<u64>,

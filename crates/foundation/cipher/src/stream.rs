@@ -22,7 +22,7 @@ pub struct EncryptingWriter<W> {
 }
 
 impl<W> EncryptingWriter<W> {
-    /// Begins a stream.
+    /// Creates a writer that encrypts a new stream into `to`.
     pub fn new(to: W, cipher: Cipher) -> EncryptingWriter<W> {
         EncryptingWriter {
             to,

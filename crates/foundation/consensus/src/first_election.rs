@@ -36,8 +36,9 @@ impl FirstElection {
         FirstElection(Mutex::new(has_restarted.then(Pending::default)))
     }
 
-    /// Names the voters to wait for: those in the log, or the `founders` if it is empty. Call it before the first election.
-    /// openraft asks each voter from a task of its own, so one may grant its vote before another is even asked.
+    /// Records the Raft voters whose replies the first election after a restart must wait for: those in the log, or `founders` if
+    /// that is empty. Call it before that election. openraft asks each voter from a separate task, so one may grant its vote before
+    /// another is even asked.
     pub(crate) async fn expect_voters<C>(
         &self,
         raft: &Raft<C>,
@@ -104,7 +105,8 @@ impl FirstElection {
         answer
     }
 
-    /// Records a peer's reply to a vote request. False if the peer must be asked again.
+    /// Records another Raft voter's reply to a vote request, in the first election after a restart. Returns false if that voter
+    /// must be asked again.
     fn note(
         &self,
         peer: VoterId,
@@ -171,7 +173,7 @@ mod tests {
             began.elapsed().as_secs()
         };
         let third = async {
-            // The third voter is asked only after the second has answered.
+            // Delay the vote request to the third voter, so that the second voter has already answered.
             sleep(Duration::from_millis(5)).await;
             let refused = election
                 .request_vote(3, at(5), || answer(third))

@@ -33,7 +33,7 @@ const VOTE_TURN: Duration = Duration::from_millis(150);
 /// Time for one voter of a new group to be elected before the next one campaigns.
 const FOUNDER_TURN: Duration = Duration::from_millis(30);
 
-/// Timing of a group, and how its voter starts.
+/// A Raft group's heartbeat and election timing, and the startup options of one of its voters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupConfig {
     /// Time between a leader's heartbeats.
@@ -62,7 +62,7 @@ impl Default for GroupConfig {
     }
 }
 
-/// Why a group did not do what it was asked.
+/// Why a request to a Raft group failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GroupError {
     /// This voter is not the leader. Holds the leader, if known.
@@ -78,7 +78,7 @@ pub enum GroupError {
 pub struct Leadership {
     /// The leader's voter id, if one is known.
     pub leader: Option<VoterId>,
-    /// The term, to tell one leadership from the next.
+    /// The Raft term, which distinguishes one leadership from the next.
     pub term: u64,
     /// Whether this voter is the leader.
     pub own: bool,

@@ -32,7 +32,7 @@ const PURGED: &str = "purged";
 const SNAPSHOT: &str = "snapshot";
 const MEMORY: &str = "memory";
 
-/// The store of one voter. Cheap to clone.
+/// The on-disk Raft log and vote of one voter. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct LogStore {
     own: VoterId,
@@ -70,7 +70,7 @@ impl LogStore {
         })
     }
 
-    /// Waits until the folder is free. All clones must have been dropped.
+    /// Closes the Raft log, and waits until its fsync thread has released the database. All clones must have been dropped.
     pub(crate) async fn close(self) {
         let mut syncing = self.syncing.clone();
         drop(self);

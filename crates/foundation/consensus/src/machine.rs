@@ -13,7 +13,7 @@ use crate::types::{Entry, LogId, SnapshotMeta, StorageError, StoredMembership, T
 pub trait StateMachine: Send + Sync + 'static {
     /// Applies the command at `index` of the log and answers it.
     fn apply(&self, index: u64, command: &[u8]) -> Vec<u8>;
-    /// Notes that the log has passed `index` without a command.
+    /// Tells the state machine that the Raft log entry at `index` was applied, but held no command.
     fn advance(&self, index: u64);
     /// The whole state as bytes.
     fn snapshot(&self) -> Vec<u8>;
@@ -24,8 +24,8 @@ pub trait StateMachine: Send + Sync + 'static {
     fn restore(&self, snapshot: &[u8]) -> Result<(), String>;
 }
 
-/// Adapts the state machine to openraft. The state itself is in memory; after a start it is the newest snapshot and the log above
-/// it.
+/// Adapts an in-memory state machine to openraft. After a restart, its state is rebuilt from the newest snapshot and the log
+/// entries after that.
 pub(crate) struct Applied {
     machine: Arc<dyn StateMachine>,
     store: LogStore,

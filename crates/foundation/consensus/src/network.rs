@@ -29,13 +29,13 @@ const APPEND: &str = "raft.append";
 const VOTE: &str = "raft.vote";
 const SNAPSHOT: &str = "raft.snapshot";
 
-/// Makes connections to peers.
+/// The factory that gives openraft an RPC client for each peer of a Raft group.
 pub(crate) struct Network {
     pub(crate) caller: Arc<Caller>,
     pub(crate) first_election: Arc<FirstElection>,
 }
 
-/// The RPC client for one peer.
+/// The RPC client that sends a Raft group's messages to one other voter.
 pub(crate) struct Peer {
     first_election: Arc<FirstElection>,
     caller: Arc<Caller>,

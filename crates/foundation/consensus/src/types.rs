@@ -23,7 +23,7 @@ const IDS_PER_ORDINAL: u64 = 100;
 /// A Raft voter's node and address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Voter {
-    /// The node.
+    /// The node on which this Raft voter runs.
     pub node: NodeId,
     /// Its node-to-node address.
     pub address: SocketAddr,
@@ -46,7 +46,7 @@ pub fn voter_id(node: &NodeId) -> VoterId {
 }
 
 impl Default for Voter {
-    /// A placeholder voter, because openraft requires `Default`. It is never contacted.
+    /// Returns a placeholder Raft voter, because openraft requires `Default`. Its address is never contacted.
     fn default() -> Voter {
         let node = "nowhere-0a-1".parse().expect("a node's name");
         Voter {

@@ -19,7 +19,7 @@ const TRAILER: [u8; 4] = [b'F', b'J', b'L', 3];
 
 /// Bytes of the header of an item in fjall's journal, between its tag byte and its key.
 const ITEM_HEADER_BYTES: usize = 20;
-/// Bytes of a batch before its first item.
+/// The size of a batch's header in fjall's journal, which precedes the batch's first item.
 const START_BYTES: usize = 13;
 
 /// The read buffer size for a journal.
@@ -97,7 +97,7 @@ fn read_batch(journal: &mut impl Read) -> io::Result<Found> {
     Ok(Found::Batch { seqno, bytes })
 }
 
-/// Reads an item as it is stored; false when there is none.
+/// Reads the raw bytes of the next item of a journal batch into `item`. Returns false if no complete item follows.
 fn read_item(journal: &mut impl Read, item: &mut Vec<u8>) -> io::Result<bool> {
     item.clear();
     if !extend(journal, item, 1)? {

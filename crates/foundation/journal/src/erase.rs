@@ -12,7 +12,7 @@ use crate::database::{Database, free_bytes};
 const JOURNAL_BYTES: usize = 64 << 20;
 /// A long key that no row has, even as a prefix. Deleting it serves as a no-op write.
 static NO_ROW: [u8; 32 << 10] = [u8::MAX; _];
-/// How long readers may hold on to old files.
+/// How long erasing old values waits for readers to release the database's old files.
 const RELEASED_WITHIN: Duration = Duration::from_secs(600);
 const FLUSH_EVERY: Duration = Duration::from_millis(200);
 

@@ -35,16 +35,16 @@ pub(crate) fn journals(folder: &Path) -> io::Result<Vec<u64>> {
     Ok(numbers)
 }
 
-/// Where a journal lies.
+/// The path of the fjall journal file with this number.
 pub(crate) fn journal(folder: &Path, number: u64) -> PathBuf {
     folder.join(format!("{number}{SUFFIX}"))
 }
 
-/// Makes the folder ready to be opened: removes what is left of a database whose making was cut short, and a torn end of the
-/// newest journal.
+/// Prepares a fjall database's folder for opening. Removes the remains of an interrupted creation of the database, and any torn end
+/// of its newest journal.
 ///
 /// # Errors
-/// When it is open elsewhere, or a journal is damaged where it was synced.
+/// When the database is open elsewhere, or a synced part of a journal is damaged.
 pub(crate) fn inspect(folder: &Path) -> fjall::Result<()> {
     let version = folder.join(VERSION);
     let was_used = synced_below(folder)?.is_some();
@@ -97,7 +97,7 @@ fn remove_unfinished(folder: &Path, journals: &[u64]) -> io::Result<()> {
     Ok(())
 }
 
-/// Checks the journals of an open database as far as they are synced.
+/// Checks the synced parts of an open fjall database's journals for corruption.
 pub(crate) fn check_journals(folder: &Path) -> io::Result<()> {
     let Some(synced) = synced_below(folder)? else {
         return Ok(());
@@ -112,7 +112,8 @@ pub(crate) fn check_journals(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Checks one journal file, and returns its last batch's sequence number. `last` is that of the preceding journal.
+/// Checks one fjall journal file, and returns the sequence number of its last batch. `last` is the last sequence number of the
+/// preceding journal file.
 fn inspect_journal(
     path: &Path,
     is_newest: bool,
@@ -136,9 +137,9 @@ fn inspect_journal(
 }
 
 struct JournalEnd {
-    /// The sequence number of the last complete batch.
+    /// The sequence number of the journal's last complete batch.
     last: Option<u64>,
-    /// The bytes of the whole batches that no sync has covered.
+    /// The byte range of the journal's complete batches that were never synced.
     unsynced: Range<u64>,
     /// The number of bytes after the last complete batch.
     torn_bytes: usize,
@@ -235,7 +236,8 @@ mod tests {
     #[test]
     fn what_was_synced_must_be_there_and_the_rest_may_be_torn() {
         let cases = [
-            // Columns: the torn batch, the next complete batch, the synced bound, and whether that is corruption.
+            // Each case has the three arguments of `is_damage` (`torn`, `later` and `synced`), and whether it must report
+            // corruption.
             (Some(5), None, Some(5), false),
             (Some(5), Some(6), Some(5), false),
             (Some(5), Some(6), Some(6), true),

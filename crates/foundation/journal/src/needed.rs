@@ -65,7 +65,7 @@ impl Witnesses {
         }
     }
 
-    /// The oldest journal, other than the newest, that still has unflushed rows.
+    /// Finds the oldest of fjall's journal files, other than the newest, that still has rows which are in no SSTable.
     pub(crate) fn needed(&mut self, folder: &Path) -> io::Result<Option<Needed>> {
         while let Some((number, witness)) = self.older.front_mut() {
             let version = witness.keyspace.tree.current_version();

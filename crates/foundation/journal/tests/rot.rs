@@ -68,7 +68,7 @@ fn harm(path: &Path, seed: u64) {
     let file = File::options().read(true).write(true).open(path).unwrap();
     let mut bytes = Vec::new();
     (&file).take(1 << 16).read_to_end(&mut bytes).unwrap();
-    // A journal ends in zeros.
+    // A journal file ends in preallocated zeros, so corrupt only the bytes before those.
     let used = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0) + 1;
     let random = xxh3_64_with_seed(path.file_name().unwrap().as_encoded_bytes(), seed);
     let at = (random >> 3) as usize % used;

@@ -40,7 +40,7 @@ fn journal(folder: &Path) -> PathBuf {
     folder.join("0.jnl")
 }
 
-/// Replaces the middle of a row's value, as if its pages had not reached the disk.
+/// Simulates a torn write: overwrites the middle of a row's value in the journal with the byte `by`.
 fn tear(folder: &Path, number: u8, by: u8) {
     let bytes = std::fs::read(journal(folder)).unwrap();
     let value = value(number);
@@ -50,7 +50,7 @@ fn tear(folder: &Path, number: u8, by: u8) {
     file.write_all_at(&[by; 1_000], at + 1_000).unwrap();
 }
 
-/// The rows that are there, each whole.
+/// Opens the database and returns the numbers of the rows that it has. Asserts that each is intact.
 fn found(folder: &Path) -> Vec<u8> {
     let (_db, rows) = open(folder).unwrap();
     let numbers = (0..u8::MAX).filter(|number| match rows.get([*number]).unwrap() {
@@ -72,13 +72,13 @@ fn a_batch_torn_inside_a_value_is_cut_off_when_it_was_never_synced() {
         tear(folder.path(), 4, by);
         assert!(fjall::Database::builder(folder.path()).open().is_err());
         assert_eq!(found(folder.path()), [0, 1, 2, 3]);
-        // Later writes follow the intact batches.
+        // New writes must be appended after the journal's intact batches, and be readable.
         written(folder.path(), 6, 6);
         assert_eq!(found(folder.path()), [0, 1, 2, 3, 4, 5]);
     }
 }
 
-/// Pages reach the disk in any order: a later batch may be whole.
+/// Disk pages are written in any order, so an intact batch may follow a torn one. Recovery must drop it too.
 #[test]
 fn what_follows_a_torn_batch_goes_with_it() {
     let folder = tempfile::tempdir().unwrap();
@@ -100,8 +100,8 @@ fn damage_where_it_was_synced_is_refused_and_nothing_is_cut_off() {
     }
 }
 
-/// fjall also spends sequence numbers on tables, and forgets those at a restart. So new batches may be numbered below the last
-/// synced one.
+/// fjall also uses up sequence numbers for its tables, and forgets those at a restart. So a new, torn batch may have a number below
+/// the last synced one. That must not count as corruption.
 #[test]
 fn a_torn_batch_with_a_number_that_was_used_before_is_no_damage() {
     let folder = tempfile::tempdir().unwrap();
@@ -156,7 +156,7 @@ fn a_database_that_is_open_is_left_alone() {
     assert!(matches!(open(folder.path()), Err(fjall::Error::Locked)));
 }
 
-/// Journals that fjall has rotated are whole, whatever was in them.
+/// Every kind of batch that fjall writes must pass the journal check, also in a journal that fjall has rotated.
 #[test]
 fn batches_of_all_kinds_are_read_as_fjall_wrote_them() {
     let folder = tempfile::tempdir().unwrap();

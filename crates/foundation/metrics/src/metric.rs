@@ -41,7 +41,7 @@ impl Subject {
         subject
     }
 
-    /// The metric of this name, in this namespace and with these dimensions.
+    /// Builds the CloudWatch metric with this name, in this subject's namespace and with its dimensions.
     #[must_use]
     pub fn metric(&self, name: &str) -> Metric {
         Metric {

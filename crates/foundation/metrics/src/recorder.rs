@@ -1,4 +1,4 @@
-//! The samples that one process has taken lately.
+//! Buffers a process's recent metric samples in memory, until they are stored.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -15,7 +15,7 @@ const ANY_WRITER: u32 = 0;
 /// How long a data point stays in memory after it was opened, even once stored, so that further samples can join it.
 const OPEN_FOR_S: u64 = 60;
 
-/// Collects samples until they are stored. Cheap to clone.
+/// Buffers a process's metric samples until they are written to the metrics store. Cheap to clone.
 #[derive(Clone)]
 pub struct Recorder {
     minute_s: u64,
@@ -160,7 +160,7 @@ impl Recorder {
         batch
     }
 
-    /// Notes that a batch of [`Recorder::unstored`] is stored.
+    /// Records that a batch of data points from [`Recorder::unstored`] was written to the metrics store.
     pub fn note_stored(&self, batch: &Batch, now_s: u64) {
         let mut state = self.state();
         for (metric, series) in &batch.0 {

@@ -1,7 +1,7 @@
-//! Points of metrics, and how copies of them merge.
+//! The data points of CloudWatch metrics, and how replicas of them are merged.
 //!
-//! Invariant: a writer only adds samples to a data point (slot), and always sends all of them. So the copy with more samples is
-//! the newer one, and copies can be merged in any order, any number of times.
+//! Invariant: the process that records a data point only adds samples to it, and always sends all of them. So the copy with more
+//! samples is the newer one, and copies can be merged in any order, any number of times.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Metric, Summary};
 
-/// Identifies a data point: one period, as one process recorded it.
+/// Identifies a metric's data point by its period, and by the process that recorded its samples.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Slot {
     /// The start of the period, in Unix seconds.
     pub at_s: u64,
-    /// The id of the recorder that wrote the point.
+    /// The id of the metrics recorder that wrote the data point.
     pub writer: u32,
 }
 

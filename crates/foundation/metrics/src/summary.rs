@@ -27,7 +27,7 @@ impl Summary {
         Summary::of_totals(count, value * count, value, value)
     }
 
-    /// Samples of which only the totals are known.
+    /// Summarizes samples of which only the count, sum, minimum and maximum are known.
     #[must_use]
     pub fn of_totals(count: f64, sum: f64, min: f64, max: f64) -> Summary {
         Summary {

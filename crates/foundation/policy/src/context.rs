@@ -7,7 +7,7 @@ use crate::keys::OF_SERVICES;
 use crate::need::{Depth, Need, Unknown};
 use crate::permissions::{Circumstances, Permissions, Principal};
 
-/// Where the values of a key come from.
+/// The source of an IAM condition key's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Source {
     /// The called service supplies the condition key's values, in [`Need::keys`].
@@ -30,7 +30,7 @@ enum Source {
     ViaService,
 }
 
-/// Global keys that do not depend on the service. A name that ends with `/` is a prefix.
+/// IAM's global condition keys, grouped by the source of their values. A name that ends with `/` is a prefix.
 #[rustfmt::skip]
 const GLOBAL: &[(Source, &[&str])] = &[
     (Source::Account, &["PrincipalAccount", "ResourceAccount"]),
@@ -62,7 +62,7 @@ const GLOBAL: &[(Source, &[&str])] = &[
 /// A condition key of a policy.
 #[derive(Debug, Clone)]
 pub(crate) struct Key {
-    /// The key's name, in lower case.
+    /// The IAM condition key's name, in lower case.
     name: String,
     source: Source,
 }
@@ -102,7 +102,7 @@ impl Key {
         Ok(Key { name, source })
     }
 
-    /// Whether the key's value comes from the called service.
+    /// Whether the called service supplies this IAM condition key's values.
     pub(crate) fn is_of_request(&self) -> bool {
         self.source == Source::Request
     }

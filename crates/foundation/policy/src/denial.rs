@@ -1,4 +1,4 @@
-//! A refusal in AWS's words, followed by the statement that decided.
+//! Builds the message for a request that IAM denies: AWS's wording, followed by the policy statement that caused the denial.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use std::fmt;
 pub enum Layer {
     /// One of the caller's identity-based policies.
     Identity,
-    /// The resource-based policy.
+    /// The resource-based policy denied the request.
     Resource,
     /// A role's trust policy.
     Trust,

@@ -1,4 +1,4 @@
-//! The grammar of a policy. Every element is either evaluated or refused.
+//! Parses IAM policy documents. An element that Quorate cannot evaluate is rejected, never ignored.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -22,7 +22,7 @@ const ELEMENTS: [&str; 9] = [
     "Condition",
 ];
 
-/// The place that a policy is attached to.
+/// The kind of an IAM policy, by what it is attached to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
     /// An identity policy, of a user, group, role or session. It names no principal.
@@ -35,7 +35,7 @@ pub enum Kind {
     Trust,
 }
 
-/// Why a document is refused, as a sentence.
+/// The error message for a policy document that is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Malformed(pub(crate) String);

@@ -15,7 +15,8 @@ const FREE: [&str; 2] = ["sts:GetCallerIdentity", "sts:GetSessionToken"];
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Grant {
     None,
-    /// The statement names only the account, which leaves the decision to the caller's identity policies.
+    /// The resource policy's `Principal` names only the caller's account. That leaves the decision to the caller's identity
+    /// policies.
     Account,
     /// The statement names the caller's role. Permissions boundaries and session policies still apply.
     Role,

@@ -1,4 +1,4 @@
-//! One permission that a call needs.
+//! One IAM permission that an API call requires.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -8,16 +8,16 @@ use serde::{Deserialize, Serialize};
 use crate::document::Policy;
 use crate::keys::{ConditionKey, KeyPrefix, aws};
 
-/// The part of a call's IAM request context that the service cannot supply.
+/// The parts of a call's IAM request context whose values are unknown, because the service cannot supply them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Unknown {
     #[default]
     Nothing,
-    /// The condition keys of the action's own service.
+    /// The condition keys of the action's own service are unknown.
     ServiceKeys,
-    /// The service's condition keys, and tags.
+    /// The service's condition keys and the tags are unknown.
     Keys,
-    /// The condition keys, tags, and the resource itself.
+    /// The condition keys, the tags and the resource itself are all unknown.
     Resource,
 }
 
@@ -34,12 +34,12 @@ pub enum Demand {
     NoDeny,
 }
 
-/// The IAM context that must be fetched from the resource's own region and service, before a required permission is evaluated.
+/// The data that must be fetched from the service and region that own a resource, before IAM can evaluate a permission on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Lookup {
     /// Fetch the resource's tags, resource policy and condition keys.
     Resource,
-    /// Fetch the resource's tags, policy and condition keys, and the permissions needed on the KMS key of its data.
+    /// Fetch the same as for `Resource`, and also the permissions needed on the KMS key that encrypts the resource's data.
     Data,
 }
 
@@ -51,7 +51,7 @@ pub enum Depth {
     Resources,
     /// Evaluation also needs `dynamodb:LeadingKeys`. Multi-tenant policies test it for every item, and often nothing else.
     LeadingKeys,
-    /// All condition keys.
+    /// Evaluating the policies needs all condition keys of the request.
     Keys,
 }
 
@@ -60,7 +60,7 @@ pub enum Depth {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Need {
-    /// As in `dynamodb:GetItem`.
+    /// The IAM action, as in `dynamodb:GetItem`.
     pub action: String,
     /// An ARN, or `*` for an action that has no resource.
     pub resource: String,
@@ -77,7 +77,7 @@ pub struct Need {
     pub is_prefix: bool,
     /// The value of `aws:RequestedRegion`, if it differs from the called region.
     pub region: Option<String>,
-    /// `aws:CalledVia`.
+    /// The service that makes the call on the caller's behalf, if any: the value of `aws:CalledVia`.
     pub(crate) via: Option<String>,
     pub(crate) unknown: Unknown,
 }
@@ -110,7 +110,7 @@ impl Need {
         }
     }
 
-    /// As [`Need::with_unknown_keys`], for the keys of the action's service alone. Tags are known.
+    /// Marks the condition keys of the action's service as unknown, like [`Need::with_unknown_keys`], but leaves tags known.
     #[must_use]
     pub fn with_unknown_service_keys(self) -> Need {
         Need {
@@ -143,7 +143,8 @@ impl Need {
         Need { demand, ..self }
     }
 
-    /// Has the service that owns the resource add its tags, policy and condition keys before evaluation.
+    /// Marks this permission as needing a lookup before it is evaluated. The service that owns the resource then adds the
+    /// resource's tags, policy and condition keys.
     #[must_use]
     pub fn looked_up(self, lookup: Lookup) -> Need {
         Need {

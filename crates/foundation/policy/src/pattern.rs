@@ -1,4 +1,4 @@
-//! Texts with wildcards and policy variables.
+//! Matches the patterns in IAM policies, which may have wildcards and policy variables.
 
 use std::borrow::Cow;
 
@@ -21,7 +21,7 @@ enum Piece {
 #[derive(Debug, Clone)]
 pub(crate) struct Pattern(Vec<Piece>);
 
-/// A text whose `*` and `?` are wildcards.
+/// Compiles a policy's text to a pattern, by replacing `*` and `?` with their internal wildcard bytes.
 pub(crate) fn wildcards(text: &str) -> Vec<u8> {
     text.bytes()
         .map(|byte| match byte {

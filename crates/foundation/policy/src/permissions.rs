@@ -1,4 +1,4 @@
-//! A caller, its policies, and the circumstances of its call.
+//! The inputs of IAM policy evaluation: the caller, its policies, and the request context.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub struct Permissions {
     pub policies: Vec<Named>,
     /// The caller's permissions boundary.
     pub boundary: Option<Named>,
-    /// The policies that were given to `AssumeRole`.
+    /// The session policies that were passed to `AssumeRole`.
     pub session: Vec<Named>,
     /// Further condition keys that describe the caller, such as its tags.
     pub keys: Vec<(String, String)>,
@@ -77,17 +77,17 @@ impl Permissions {
     }
 }
 
-/// When and how a call came.
+/// The request context of an API call, which supplies IAM's global condition keys such as the time and source IP.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Circumstances<'a> {
     /// Seconds since the Unix epoch.
     pub now_s: u64,
-    /// `aws:RequestedRegion`.
+    /// The value of the IAM condition key `aws:RequestedRegion`.
     pub region: &'a str,
     /// `aws:SourceIp`.
     pub source: Option<IpAddr>,
     /// `aws:SecureTransport`.
     pub is_secure: bool,
-    /// `aws:UserAgent`.
+    /// The value of the IAM condition key `aws:UserAgent`.
     pub user_agent: Option<&'a str>,
 }

@@ -1,4 +1,5 @@
-//! The resources on which one caller may take one action. A job keeps it, to check objects that it finds only later.
+//! The set of resources on which IAM lets one caller take one action. A background job keeps this set, to authorize objects that it
+//! finds only later.
 
 use serde::{Deserialize, Serialize};
 

@@ -11,7 +11,8 @@ use crate::{Circumstances, Demand, Kind, Named, Need, Permissions, Policy, Princ
 const ROLE: &str = "arn:aws:iam::123456789012:role/app";
 const SESSION: &str = "arn:aws:sts::123456789012:assumed-role/app/one";
 
-/// A policy of one statement, which allows everything but for `changes`.
+/// Builds an IAM policy of one statement. It allows every action on every resource, except that the fields in `changes` replace
+/// those defaults.
 fn policy(kind: Kind, changes: &Value) -> Named {
     let mut statement = changes.as_object().unwrap().clone();
     for (name, usual) in [("Effect", "Allow"), ("Action", "*"), ("Resource", "*")] {

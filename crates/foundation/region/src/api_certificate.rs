@@ -22,10 +22,10 @@ const VALID: time::Duration = time::Duration::days(90);
 /// The DNS suffix of the names in internal processes' certificates, which API certificates may not use.
 const RESERVED: &str = ".quorate.internal";
 
-/// A server's certificate.
+/// A TLS server certificate for the API's port, with its private key.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiCertificate {
-    /// The certificate, then its intermediates.
+    /// The API's TLS certificate, followed by its intermediate certificates, in PEM.
     pub chain_pem: String,
     /// The certificate's private key.
     pub key_pem: String,

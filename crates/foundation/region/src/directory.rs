@@ -28,7 +28,7 @@ const GENERATION: &str = "generation-";
 pub struct Generations {
     /// The generation of the newest join token issued.
     pub issued: u32,
-    /// The oldest generation that is still accepted.
+    /// The oldest generation of the process's join token that is still accepted.
     pub accepted: u32,
 }
 

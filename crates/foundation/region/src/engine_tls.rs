@@ -17,9 +17,9 @@ pub struct EngineIssuer {
 pub struct IssuedCertificate {
     /// The certificate, then the node's intermediate.
     pub chain_pem: String,
-    /// The certificate's private key.
+    /// The private key of the issued certificate, in PEM.
     pub key_pem: String,
-    /// The region's root, which the other side is verified against.
+    /// The region's root CA certificate in PEM, against which a TLS peer's certificate is verified.
     pub root_pem: String,
 }
 

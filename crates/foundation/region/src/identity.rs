@@ -71,7 +71,7 @@ pub struct Identity {
     /// The generation of the process's join token, incremented at each reissue so that older tokens can be revoked.
     #[serde(default)]
     pub generation: u32,
-    /// For a join token that sets up a whole host: its gateway's identity and its configuration.
+    /// The identity of the host's gateway and the host's configuration, if this comes from a join token that sets up a whole host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<Box<HostSetup>>,
 }
@@ -94,7 +94,7 @@ pub enum IdentityError {
     /// The file could not be read or written.
     #[error("cannot use the identity file {path}: {source}")]
     File {
-        /// Which file.
+        /// The path of the identity file.
         path: String,
         /// The OS error.
         source: std::io::Error,

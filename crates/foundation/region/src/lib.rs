@@ -1,6 +1,6 @@
-//! Zones, nodes, their identities and the mutually authenticated calls between them.
+//! A region's zones and nodes, their identities, and the RPCs between them over mutual TLS.
 //!
-//! Owns who is part of a region and how its processes talk. Must not know what nodes store.
+//! Owns which processes belong to a region, and how they communicate. Must not know what nodes store.
 
 pub mod api_certificate;
 mod ca;

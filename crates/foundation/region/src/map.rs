@@ -1,4 +1,4 @@
-//! Which nodes a region starts with.
+//! A region's name and its initial list of nodes.
 
 use std::net::SocketAddr;
 
@@ -11,7 +11,7 @@ use quorate_base::{NodeId, RegionName, ZoneName};
 pub struct NodeInfo {
     /// The node's name, which tells its zone.
     pub id: NodeId,
-    /// Its node-to-node address. Engines listen on the same IP address.
+    /// The address on which the node listens for RPCs. Its engines listen on the same IP address.
     pub address: SocketAddr,
     /// Whether the node is a Raft voter of the region's catalog. The first node of each zone is.
     pub voter: bool,
@@ -20,7 +20,7 @@ pub struct NodeInfo {
 /// A region's name and its initial nodes. Nodes that joined later are in the catalog.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegionMap {
-    /// The region.
+    /// The region's name.
     pub region: RegionName,
     /// The region's initial nodes.
     pub nodes: Vec<NodeInfo>,

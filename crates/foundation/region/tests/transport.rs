@@ -308,7 +308,7 @@ async fn a_connection_that_broke_is_made_again() {
     again.shutdown_background();
 }
 
-/// A node with threads of its own, which end with all its connections as a process does.
+/// Starts a test node on its own tokio runtime. Dropping the runtime closes all of the node's connections, as a process exit does.
 async fn process(identity: &Identity, at: SocketAddr) -> (tokio::runtime::Runtime, SocketAddr) {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
@@ -353,7 +353,7 @@ async fn on_one_host_calls_leave_tls_once_both_sides_have_proven_themselves() {
     assert!(carried < 1 << 16, "{carried} bytes went over TLS");
 }
 
-/// Hands bytes on to `to`, and counts them.
+/// Starts a TCP proxy to `to` that counts the forwarded bytes in `carried`. Returns the proxy's address.
 async fn forward(to: SocketAddr, carried: Arc<AtomicUsize>) -> SocketAddr {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

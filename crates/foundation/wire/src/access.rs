@@ -20,9 +20,9 @@ pub struct SecureTransport;
 /// The kinds of call that the audit trail tells apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
-    /// A read. It is audited only if it is refused.
+    /// An API call that only reads. It is audited only if it is refused.
     Read,
-    /// A read of secrets or logs, or a use of a key. Always recorded.
+    /// An API call that reads secrets or logs, or uses a key. It is always audited.
     SensitiveRead,
     /// A change to a resource. It is always audited.
     Change,
@@ -32,10 +32,10 @@ pub enum Effect {
     DataChange,
 }
 
-/// The operation that a call asks for.
+/// The AWS API operation that a call requests, with how it is audited.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operation {
-    /// As in `CreateTable`.
+    /// The operation's name, as in `CreateTable`.
     pub name: Cow<'static, str>,
     /// The operation's kind, which decides whether it is audited.
     pub effect: Effect,

@@ -12,17 +12,17 @@ pub struct FrontDoorError {
     pub status: StatusCode,
     /// AWS's code, as in `SignatureDoesNotMatch`.
     pub code: &'static str,
-    /// AWS's sentence, or ours where AWS has none.
+    /// The error message: AWS's own, or Quorate's where AWS has none.
     pub message: String,
 }
 
-/// Why a request's parameters are rejected.
+/// Why an API request's parameters are rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InputError {
-    /// A value is missing, or is not of its type.
+    /// A request parameter is missing, or has the wrong type.
     #[error(transparent)]
     Query(#[from] QueryError),
-    /// A value is out of its bounds.
+    /// A request parameter's value is out of range.
     #[error("{0}")]
     Invalid(String),
     /// Values contradict each other, or ask for something that is not offered.
@@ -37,7 +37,7 @@ pub enum InputError {
 #[macro_export]
 macro_rules! error_table {
     ($name:ident { $($variant:ident $(($($field:ident: $type:ty),*))? => $wire:expr, $message:literal $(, $part:expr)?;)* }) => {
-        /// Why a call was refused or failed.
+        /// Why an API call to this service was refused or failed.
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub enum $name {
             $(#[doc = concat!("The message is `", $message, "`.")] $variant $(($($type),*))?,)*

@@ -2,10 +2,10 @@
 
 use crate::access::{Effect, Operation};
 
-/// One operation, with the names of its parameters.
+/// The name of one AWS API operation, its request parameters' names, and how it is audited.
 #[derive(Debug)]
 pub struct Signature {
-    /// As in `CreateKey`.
+    /// The operation's name, as in `CreateKey`.
     pub name: &'static str,
     /// The operation's kind, which decides whether the audit trail records it.
     pub effect: Effect,
@@ -16,14 +16,14 @@ pub struct Signature {
 }
 
 impl Signature {
-    /// Whether the operation has this parameter.
+    /// Whether the API operation has a request parameter of this name.
     #[must_use]
     pub fn has(&self, member: &str) -> bool {
         self.audited.contains(&member) || self.hidden.contains(&member)
     }
 }
 
-/// The operations that a service offers.
+/// The enum of the API operations that one AWS service implements.
 pub trait Operations: Copy + Send + Sync + 'static {
     /// Looks up an operation by name. None if it is not offered.
     fn parse(name: &str) -> Option<Self>;
@@ -31,12 +31,12 @@ pub trait Operations: Copy + Send + Sync + 'static {
     /// The operation's request parameter names, and its kind for auditing.
     fn signature(self) -> &'static Signature;
 
-    /// AWS's name.
+    /// The operation's name in AWS's API.
     fn name(self) -> &'static str {
         self.signature().name
     }
 
-    /// The operation of this name, as the audit trail needs it.
+    /// Describes how the operation with this name is audited, whether or not Quorate implements it.
     #[must_use]
     fn audited(name: &str) -> Operation {
         match Self::parse(name).map(Self::signature) {

@@ -21,7 +21,7 @@ pub struct PageRequest {
     marker_name: &'static str,
 }
 
-/// One page.
+/// One page of a paginated API listing, with the marker of the next page.
 pub struct Page<T> {
     /// The items of the page.
     pub items: Vec<T>,

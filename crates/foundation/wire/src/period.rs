@@ -1,4 +1,4 @@
-//! The time that `DescribeEvents` asks for: `StartTime`, `EndTime`, and `Duration` in minutes.
+//! Parses the time range of a `DescribeEvents` request: `StartTime`, `EndTime`, and `Duration` in minutes.
 
 use std::ops::RangeInclusive;
 

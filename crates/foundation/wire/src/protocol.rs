@@ -11,10 +11,10 @@ use crate::xml::Element;
 
 const SMITHY_PROTOCOL: &str = "smithy-protocol";
 
-/// Protocols, as far as their errors differ.
+/// AWS's wire protocols, grouped by the format of their error responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Protocol {
-    /// Query, and REST with XML.
+    /// AWS's Query protocol, and REST with XML.
     Query,
     /// EC2's variant of Query.
     Ec2,

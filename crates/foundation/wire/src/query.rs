@@ -17,7 +17,7 @@ pub const NAME_BYTES_MAX: usize = 512;
 /// How long a parameter's value may be, in bytes.
 pub const VALUE_BYTES_MAX: usize = 65_536;
 
-/// The word that generic clients use for a list's items.
+/// The name of a list's items in `Name.member.1`, which generic clients use for every list parameter.
 const ITEM_GENERIC: &str = "member";
 
 /// Why a request's parameters cannot be read.
@@ -32,26 +32,26 @@ pub enum QueryError {
     /// The request names no action.
     #[error("The request must contain the parameter Action")]
     MissingAction,
-    /// No region of this name is served here.
+    /// The request is signed for a region that this gateway does not serve.
     #[error(
         "Credential should be scoped to a valid region: {requested} is not served here, {served} is."
     )]
     RegionNotServed {
         /// The credential scope's region.
         requested: RegionName,
-        /// The regions that are served.
+        /// The names of the regions that this gateway serves.
         served: String,
     },
     /// The request has too many parameters, or one that is too long.
     #[error("The request is too large: {0}")]
     TooLarge(String),
-    /// A parameter that the action needs is not there.
+    /// The request lacks a parameter that its action requires.
     #[error("The request must contain the parameter {0}")]
     Missing(String),
     /// A parameter is not of its type.
     #[error("Invalid value '{value}' for {name}: {expected}")]
     Invalid {
-        /// The parameter's name.
+        /// The name of the request parameter with the invalid value.
         name: String,
         /// The value that was given.
         value: String,
@@ -85,7 +85,7 @@ impl QueryError {
     }
 }
 
-/// All parameters of one request, in the order of their names.
+/// All form-encoded parameters of one Query protocol request, ordered by name.
 #[derive(Debug, Clone, Default)]
 pub struct Form {
     values: BTreeMap<String, Value>,
@@ -134,7 +134,7 @@ impl Form {
         Ok(form)
     }
 
-    /// The parameters as the action sees them.
+    /// The request's top-level parameters, for an action's handler to read.
     #[must_use]
     pub fn root(&self) -> Params<'_> {
         Params {
@@ -150,7 +150,7 @@ impl Form {
             .map(|(name, value)| (name.as_str(), value.text.as_str()))
     }
 
-    /// The names of the parameters that have a value and were not read.
+    /// The names of the request parameters that have a non-empty value, but that no handler has read.
     pub fn unread(&self) -> impl Iterator<Item = &str> {
         let is_unread =
             |value: &Value| !value.text.is_empty() && !value.is_read.load(Ordering::Relaxed);
@@ -193,13 +193,13 @@ pub struct Params<'a> {
 }
 
 impl<'a> Params<'a> {
-    /// The value as given, empty values included.
+    /// A request parameter's value as it was given, even if it is empty.
     #[must_use]
     pub fn raw(&self, name: &str) -> Option<&'a str> {
         self.form.values.get(&self.full(name)).map(Value::read)
     }
 
-    /// A text; an empty value counts as not given.
+    /// A string parameter's value; none if it is absent or empty.
     #[must_use]
     pub fn text(&self, name: &str) -> Option<&'a str> {
         self.raw(name).filter(|value| !value.is_empty())
@@ -260,7 +260,7 @@ impl<'a> Params<'a> {
         Ok(self.boolean(name)?.unwrap_or(false))
     }
 
-    /// As [`Params::texts`]; empty where no list is given.
+    /// The values of a list parameter, as [`Params::texts`] reads them; empty if the parameter is absent.
     #[must_use]
     pub fn list(&self, name: &str, item: &str) -> Vec<&'a str> {
         self.texts(name, item).unwrap_or_default()
@@ -322,8 +322,8 @@ impl<'a> Params<'a> {
             .collect()
     }
 
-    /// Copies the parameters with some renamed, and adds those in `more`. `word` maps a name's part before the first dot to its
-    /// new name.
+    /// Copies the request's parameters, renames some, and adds those in `more`. `word` is given each name's part before the first
+    /// dot, and returns its replacement, if any.
     #[must_use]
     pub fn in_other_words<'w>(
         &self,

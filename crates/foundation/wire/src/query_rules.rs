@@ -12,7 +12,8 @@ use crate::tags::read_tags;
 /// none.
 pub type Rule<Kind> = Vec<(&'static str, Kind)>;
 
-/// The resources that a request names, with their kinds.
+/// Extracts the names of the resources to authorize from the request parameters that `rule` lists. Each comes with its kind of
+/// resource.
 pub fn mentions<'a, Kind: Copy>(
     rule: Rule<Kind>,
     params: &Params<'a>,

@@ -20,12 +20,12 @@ pub(crate) const IGNORED_HEADER: &str = "x-quorate-ignored";
 /// Maximum names in the header of ignored parameters.
 const IGNORED_MAX: usize = 32;
 
-/// One action that a client asks of one region.
+/// One call of a Query protocol action, addressed to one region.
 #[derive(Debug)]
 pub struct QueryCall<'a, R> {
-    /// As in `CreateDBInstance`.
+    /// The API action's name, as in `CreateDBInstance`.
     pub action: &'a str,
-    /// The region.
+    /// The service's handle on the region that the call addresses.
     pub region: &'a R,
     /// The caller's account.
     pub account: &'a AccountId,
@@ -35,23 +35,23 @@ pub struct QueryCall<'a, R> {
     pub params: Params<'a>,
 }
 
-/// The parts in which Query services differ.
+/// The service-specific part of an AWS service that uses the Query protocol, such as RDS or ElastiCache.
 pub trait QueryApi: 'static {
     /// The service name in the credential scope, as in `rds`.
     const SIGNING_NAME: &'static str;
-    /// The namespace of every answer; its date is the API's version.
+    /// The XML namespace of the service's responses. The date in it is the API's version.
     const NAMESPACE: &'static str;
     /// The API actions that the service offers.
     type Op: Operations;
     /// The service's handle on one region.
     type Region: Send + Sync;
-    /// Why an action was refused or failed.
+    /// The service's error type, which says why an API action was refused or failed.
     type Error: std::error::Error + From<QueryError> + Send;
 
     /// The region's name.
     fn name(region: &Self::Region) -> &RegionName;
 
-    /// Carries an action out; the content of its result.
+    /// Executes an API action, and returns the XML elements of its result.
     fn perform(
         request: QueryCall<'_, Self::Region>,
     ) -> impl Future<Output = Result<Vec<Element>, Self::Error>> + Send;
@@ -173,7 +173,8 @@ impl<A: QueryApi> Service for QueryService<A> {
 
 /// The value of [`IGNORED_HEADER`]; none if every parameter was read.
 pub(crate) fn ignored<'a>(unread: impl Iterator<Item = &'a str>) -> Option<HeaderValue> {
-    // Skip names with hyphens, such as the `X-Amz-*` parameters of a presigned URL.
+    // Report only plain parameter names as ignored. That skips names with hyphens, such as the `X-Amz-*` parameters of a presigned
+    // URL.
     let is_member = |name: &&str| {
         !["Action", "Version"].contains(name)
             && name.len() <= 512

@@ -11,22 +11,22 @@ use quorate_base::{AccountId, RegionName};
 
 use crate::access::{Depth, Needs, Operation, Scope, target_operation};
 
-/// One signed request, its signature already checked.
+/// One AWS API request whose signature the gateway has already verified.
 #[derive(Debug, Clone)]
 pub struct Call {
     /// Region of the credential scope.
     pub region: RegionName,
     /// The account that owns the access key.
     pub account: AccountId,
-    /// The access key that signed.
+    /// The id of the access key that signed the request.
     pub access_key: String,
     /// The id that the answer carries in `x-amzn-RequestId`, and in the body where the protocol has it there.
     pub request_id: String,
     /// HTTP method.
     pub method: Method,
-    /// Path with its query string, as it came.
+    /// The request's path and query string, as the client sent them.
     pub target: String,
-    /// Headers as they came.
+    /// The request's HTTP headers, as the client sent them.
     pub headers: HeaderMap,
     /// The whole body; its size is bounded by the gateway.
     pub body: Bytes,
@@ -44,7 +44,7 @@ impl Decoded {
         *self.0.lock().expect("no holder panics") = Some(request);
     }
 
-    /// The request, if one of this type was kept.
+    /// Takes the cached parsed request body, if there is one of type `T`.
     pub fn take<T: Any>(&self) -> Option<Box<T>> {
         self.0
             .lock()
@@ -72,7 +72,7 @@ pub enum Side {
     Both(&'static str),
 }
 
-/// The future of an answer.
+/// The future of a service's HTTP response to an API call.
 pub type Answer<'a> = Pin<Box<dyn Future<Output = Response<Bytes>> + Send + 'a>>;
 
 /// An AWS service, as the gateway sees it. A service answers every call, errors included, in its own
@@ -109,7 +109,7 @@ pub trait Service: Send + Sync {
         Box::pin(std::future::ready(Ok(Vec::new())))
     }
 
-    /// Answers one call.
+    /// Executes one API call, and returns its HTTP response.
     fn call(&self, call: Call) -> Answer<'_>;
 
     /// Answers a call that was authorized for an object prefix. It must touch only the objects that the caller's policy scope

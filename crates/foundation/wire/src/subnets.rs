@@ -1,4 +1,4 @@
-//! Subnets as the Query services have them. They are only recorded: a region has one network.
+//! The subnets of RDS's and ElastiCache's subnet groups. They are only recorded, because a Quorate region has one network.
 
 use quorate_base::{Boxed, RegionName, ZoneName};
 
@@ -9,7 +9,7 @@ pub const OWN_VPC: &str = "vpc-quorate";
 /// A subnet as EC2 describes it.
 #[derive(Debug, Clone)]
 pub struct Subnet {
-    /// `SubnetId`.
+    /// The subnet's id, EC2's `SubnetId`.
     pub id: String,
     /// The subnet's zone, which Quorate's region may lack.
     pub zone: ZoneName,
@@ -19,7 +19,7 @@ pub struct Subnet {
 
 /// A source of subnet descriptions: the upstream endpoint to which EC2 calls are forwarded.
 pub trait SubnetSource: Send + Sync {
-    /// Looks up subnets by id, and omits unknown ones. The error is a message for the client.
+    /// Looks up subnets by id at the upstream EC2 endpoint, and omits unknown ones. An error is a message for the API's client.
     fn describe<'a>(
         &'a self,
         region: &'a RegionName,

@@ -15,9 +15,9 @@ pub(crate) const TAGS_MAX: usize = 50;
 /// One tag of a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tag {
-    /// 1 to 128 characters, unique on the resource.
+    /// The tag's key: 1 to 128 characters, unique on the resource.
     pub key: String,
-    /// 0 to 256 characters.
+    /// The tag's value: 0 to 256 characters.
     pub value: String,
 }
 

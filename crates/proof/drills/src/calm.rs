@@ -47,7 +47,8 @@ pub trait CalmRegion: Send + Sync {
     /// Each resource's leader and the running engines, by name. The drill reports any change.
     fn state(&self) -> Boxed<'_, anyhow::Result<BTreeMap<String, String>>>;
 
-    /// A resource's key in `state`, and the zone of its leader. Pausing that zone must change the key's value.
+    /// Picks a resource for the drill's failover. Returns its key in the map from `state`, and the zone of its leader. Pausing that
+    /// zone must change the key's value in that map.
     fn led(&self) -> Boxed<'_, anyhow::Result<(String, ZoneName)>>;
 }
 
@@ -75,7 +76,7 @@ pub struct CalmVerdict {
     pub failures: Vec<(u64, String)>,
     /// The longest delay of one of this process's timers, which shows how busy the machine was.
     pub timers_late_ms: u64,
-    /// The failover time after the leader's zone was paused; none if it exceeded the deadline.
+    /// The milliseconds from pausing a leader's zone until the failover; none if no failover came before the deadline.
     pub noticed_ms: Option<u64>,
 }
 

@@ -32,7 +32,7 @@ pub struct DynamoDbDrill {
     pub fault: Option<Fault>,
     /// How many clients there are; 1 to 256.
     pub clients: u32,
-    /// How long clients work undisturbed before the fault and after it, and how long the fault lasts.
+    /// The length of each of the drill's three phases: before the fault, during it, and after it.
     pub each: Duration,
     /// The random seed for the clients' operations.
     pub seed: u64,

@@ -31,7 +31,8 @@ pub trait DrillGlobalTable {
     /// Cuts all links between the regions, or restores them.
     fn set_cut(&self, is_cut: bool) -> impl Future<Output = anyhow::Result<()>>;
 
-    /// Puts a value, or deletes. `client` names the connection.
+    /// Writes `value` under `key` in one region of the global table, or deletes the item if it is none. `client` identifies the
+    /// connection.
     fn write(
         &self,
         region: usize,
@@ -49,7 +50,7 @@ pub trait DrillGlobalTable {
 pub struct GlobalDrill {
     /// Clients in each region.
     pub clients: u32,
-    /// How long the links are cut.
+    /// How long the drill keeps the links between regions cut.
     pub cut: Duration,
 }
 

@@ -23,7 +23,7 @@ const FIRST_WRITE_WITHIN: Duration = Duration::from_secs(60);
 
 /// The two live regions of the region-loss drill.
 pub trait DrillRegions {
-    /// An available instance in the first region, and its available replica in the second.
+    /// Creates a DB instance in the first region and its read replica in the second, and waits until both are available.
     fn create(&self) -> impl Future<Output = anyhow::Result<(DrillInstance, DatabaseTarget)>>;
 
     /// Kills all zones of the first region.
@@ -120,10 +120,10 @@ impl fmt::Display for RegionVerdict {
     }
 }
 
-/// Runs the drill. Clients write for as long as it `lasts`. `on_progress` is given each line of the timeline.
+/// Runs the region-loss drill. Clients write for the duration `lasts`. `on_progress` receives each line of the drill's timeline.
 ///
 /// # Errors
-/// If the instances cannot be made, written or read, or the replica cannot be promoted.
+/// If the instances cannot be created, written or read, or the replica cannot be promoted.
 pub async fn run_lost_region(
     regions: &impl DrillRegions,
     clients: u32,

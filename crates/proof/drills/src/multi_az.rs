@@ -30,7 +30,7 @@ const READ_WITHIN: Duration = Duration::from_secs(120);
 /// The Multi-AZ drill's fault, load and timeouts. The limits end a drill that hangs; they are no verdict.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MultiAzDrill {
-    /// The fault.
+    /// The fault that the Multi-AZ drill injects.
     pub fault: Fault,
     /// The configuration of the clients that write during the drill.
     pub workload: WorkloadConfig,

@@ -20,7 +20,7 @@ pub struct DrillInstance {
 /// A snapshot of an instance's state, as the region reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstanceState {
-    /// `DBInstanceStatus`.
+    /// The instance's `DBInstanceStatus`, as in `available`.
     pub status: String,
     /// The zone of the primary, once there is one.
     pub primary_zone: Option<ZoneName>,
@@ -35,7 +35,7 @@ pub struct InstanceState {
 }
 
 impl InstanceState {
-    /// Whether the instance serves, and would survive the loss of its primary's zone.
+    /// Whether the DB instance serves clients and has a standby in sync, so that it would survive the loss of its primary's zone.
     #[must_use]
     pub fn is_steady(&self) -> bool {
         self.serving && self.in_sync && self.primary_zone.is_some()

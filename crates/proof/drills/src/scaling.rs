@@ -26,7 +26,7 @@ struct Second {
     capacity: usize,
 }
 
-/// The outcome of the drill.
+/// The outcome of the DynamoDB auto scaling drill.
 #[derive(Debug, Serialize)]
 pub struct ScalingVerdict {
     seconds: Vec<Second>,

@@ -37,7 +37,7 @@ pub(crate) struct FaultTimes {
 /// The result of a Multi-AZ drill. Times are milliseconds since the clients started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillVerdict {
-    /// The instance.
+    /// The identifier of the database that the drill ran against.
     pub instance: String,
     /// The injected fault.
     pub fault: Fault,
@@ -99,7 +99,7 @@ impl DrillVerdict {
         }
     }
 
-    /// Whether every acknowledged write is there once, and writes came back.
+    /// Whether the drill passed: the database has every acknowledged write exactly once, and accepted writes again after the fault.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         self.ledger.is_kept() && self.acknowledged > 0 && self.fault_to_first_ack_ms.is_some()

@@ -76,7 +76,8 @@ pub(crate) async fn work(world: Arc<World>, mode: Mode, client: u32) {
             (false, _) => {
                 let value = world.number();
                 match request.write(Some(value)).await {
-                    // Record the put as a compare-and-set, so that the checker also verifies the old item that it returned.
+                    // Record the put as a compare-and-set, so that the linearizability checker also verifies the old value that the
+                    // put returned.
                     (Answer::Done, expected) => {
                         (Action::CompareAndSet { expected, value }, Answer::Done)
                     }

@@ -82,7 +82,8 @@ impl Replica {
         let planner = self.clone();
         let planned = log.clone();
         let sender = self.clone();
-        // Both replication tasks ignore errors from injected faults, and resume from the partition's state, as on a real node.
+        // Spawn the partition's two replication tasks: one applies the configuration, and one sends writes. Both ignore errors from
+        // injected faults, and resume from the partition's state, as on a real node.
         tokio::spawn(async move {
             while planner.exists() {
                 let word = planner.word();

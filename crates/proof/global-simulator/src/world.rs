@@ -20,7 +20,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum delay of a duplicated request. It exceeds the lifetime of tombstones.
 const LATE_MS: u64 = 8_000;
 
-/// Which kind of global table.
+/// The consistency mode of the simulated global table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
     /// An eventually consistent table, with two or three regions that join and leave.

@@ -52,7 +52,7 @@ pub struct ConvergenceVerdict {
     pub met: usize,
     /// For each key written in several regions, the region whose write won.
     pub winners: BTreeMap<String, String>,
-    /// Keys on which regions disagree.
+    /// The keys of the global table whose final values differ between regions.
     pub differing: Vec<String>,
     /// Keys that do not hold the latest write.
     pub outdated: Vec<String>,

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::WriteId;
 
-/// One acknowledged write.
+/// A primary's acknowledgement of one write, as the epoch fencing check records it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acknowledgement {
     /// The node whose database engine acknowledged the write.
@@ -25,16 +25,16 @@ pub struct Acknowledgement {
     pub epoch: u64,
     /// The acknowledgement's position in the order of events, or its time.
     pub at: u64,
-    /// The acknowledged write.
+    /// The id of the write that the primary acknowledged.
     pub write: WriteId,
 }
 
-/// A primary's state when it began to lead.
+/// The writes that a primary held when it began to accept writes in a failover epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Beginning {
-    /// The epoch.
+    /// The failover epoch in which this node became the primary.
     pub epoch: u64,
-    /// The node that is the primary in this epoch.
+    /// The node that is the primary in the failover epoch `epoch`.
     pub node: String,
     /// When the primary began to accept writes, in the same unit as `Acknowledgement::at`.
     pub at: u64,
@@ -56,20 +56,20 @@ pub struct FencingHistory {
 pub enum FencingBreach {
     /// Two nodes acknowledged writes in the same failover epoch.
     TwoPrimaries {
-        /// The epoch.
+        /// The failover epoch that had more than one primary.
         epoch: u64,
-        /// The nodes, in the order of their names.
+        /// The nodes that acknowledged writes in the same epoch, sorted by name.
         nodes: BTreeSet<String>,
     },
     /// A later primary began without an acknowledged write.
     NotContained {
         /// The acknowledged write.
         write: WriteId,
-        /// The epoch at which the write was acknowledged.
+        /// The failover epoch in which the missing write was acknowledged.
         acknowledged_at: u64,
         /// The later epoch, whose primary lacks the write.
         missing_at: u64,
-        /// The later epoch's primary.
+        /// The later epoch's primary, which lacks the acknowledged write.
         node: String,
     },
 }

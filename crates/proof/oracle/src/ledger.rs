@@ -41,14 +41,14 @@ pub struct Attempt {
 /// All write attempts of all test clients, in any order.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
-    /// The attempts.
+    /// The write attempts, each with its outcome and its times.
     pub attempts: Vec<Attempt>,
 }
 
 /// The result of checking a write history against the rows read back at its end.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LedgerVerdict {
-    /// Writes that were acknowledged.
+    /// The number of test writes that the server acknowledged.
     pub acknowledged: u64,
     /// The number of acknowledged writes that are missing. Any is a violation.
     pub lost: u64,
@@ -75,7 +75,7 @@ impl LedgerVerdict {
         self.lost + self.repeated + self.unexplained + self.failed_but_present == 0
     }
 
-    /// Writes of unknown outcome.
+    /// The number of test writes whose outcome the client never learned.
     #[must_use]
     pub fn unknown(&self) -> u64 {
         self.unknown_present + self.unknown_absent

@@ -15,13 +15,13 @@ const STEPS_MAX: usize = 20_000_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Action {
-    /// Write the value.
+    /// Writes this value to the key, unconditionally.
     Put(u64),
     /// Writes the value only if the key currently has the value `expected`; none means that the key is absent.
     CompareAndSet {
         /// The value that the key must have.
         expected: Option<u64>,
-        /// The value to write.
+        /// The value that the compare-and-set writes if the comparison succeeds.
         value: u64,
     },
     /// Read the value.
@@ -54,7 +54,7 @@ pub enum Answer {
 /// One client operation on one key, with its times on one monotonic clock.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
-    /// The key.
+    /// The key that the operation reads or writes.
     pub key: String,
     /// The client that issued the operation.
     pub client: u32,
@@ -64,7 +64,7 @@ pub struct Operation {
     pub end_us: u64,
     /// The requested operation.
     pub action: Action,
-    /// The response.
+    /// The response that the client got to the operation.
     pub answer: Answer,
 }
 

@@ -35,12 +35,12 @@ pub enum PromotionBreach {
     Lacks {
         /// The number of missing writes.
         count: usize,
-        /// The first missing write.
+        /// The lowest id among the acknowledged writes that the promoted standby lacks.
         first: WriteId,
     },
 }
 
-/// Says what is wrong with a promotion, if something is.
+/// Checks that a promoted standby had every acknowledged write, and was recorded as in sync. Returns the violation, if any.
 #[must_use]
 pub fn check_promotion(promotion: &Promotion) -> Option<PromotionBreach> {
     let mut lacks = promotion.acknowledged.difference(&promotion.holds);

@@ -9,19 +9,19 @@ use quorate_dynamo_store::{HashRange, PartitionKind, PartitionSpec, SplitPlan, T
 #[derive(Debug, Clone)]
 pub(crate) struct Placement {
     pub(crate) range: HashRange,
-    /// The end of the partition's original hash range, before any split.
+    /// The last hash position of the partition's original range, before any split.
     pub(crate) began_with_last: u64,
     pub(crate) voters: BTreeSet<usize>,
     /// The nodes that hold a replica: the current voters, and any node that is being added.
     pub(crate) placed: BTreeSet<usize>,
     /// Nodes that were removed as the partition's Raft voters. Their votes and logs are gone.
     pub(crate) removed: BTreeSet<usize>,
-    /// The nodes that have held a replica since the partition was created.
+    /// The nodes that have held a replica of this partition ever since it was created.
     pub(crate) founders: BTreeSet<usize>,
     pub(crate) first_voters: BTreeSet<usize>,
     pub(crate) preferred: usize,
     pub(crate) split_off: Option<u64>,
-    /// A split of the partition that is decided, but not yet done on all replicas.
+    /// A split of this partition that the controller has decided, but that not all replicas have applied yet.
     pub(crate) splitting: Option<(SplitPlan, u64)>,
     /// Whether a change of the partition's Raft voters is in progress.
     pub(crate) changing: bool,

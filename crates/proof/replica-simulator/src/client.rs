@@ -20,7 +20,7 @@ const REGISTERS: u32 = 4;
 const COUNTERS: u32 = 2;
 /// Longest wait for one answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(3_500);
-/// How long a client retries an operation that definitely had no effect.
+/// How long a simulated client keeps retrying an operation whose attempts definitely had no effect.
 const TRY_FOR_US: u64 = 3_000_000;
 
 /// The outcome of a simulated client's counter increment or write-once insert.
@@ -31,7 +31,7 @@ pub(crate) enum WriteOutcome {
     Unknown,
 }
 
-/// The responses that all clients got.
+/// The operations of all simulated clients and their responses, for the checks at the end of the simulation.
 #[derive(Default)]
 pub(crate) struct ClientHistory {
     pub(crate) operations: Vec<Operation>,

@@ -116,7 +116,8 @@ impl Outside {
         tokio::spawn(self.clone().drive(number, Ask::Change(number, voters), rng));
     }
 
-    /// Retries a split or a membership change at the partition's leader until it succeeds, then records it in the catalog.
+    /// Retries a partition's split or Raft membership change at its leader until it succeeds, then records it in the simulated
+    /// catalog.
     async fn drive(self, number: u64, ask: Ask, mut rng: ChaCha8Rng) {
         loop {
             let timeout = Duration::from_secs(8);

@@ -13,7 +13,7 @@ type Table = BTreeMap<(Space, Vec<u8>), Vec<u8>>;
 
 struct State {
     durable: Table,
-    /// All written rows, synced or not, as a reader sees them.
+    /// All rows written to the simulated disk, synced or not. Reads see these.
     written: Table,
     unsynced: VecDeque<Vec<Change>>,
     rng: ChaCha8Rng,

@@ -100,7 +100,7 @@ impl World {
         }
     }
 
-    /// The node that last led the newest partition.
+    /// The node that was seen leading the newest (highest-numbered) partition in its latest Raft term.
     fn last_leader(&self) -> Option<usize> {
         let observed = self.observed.lock().expect("no holder panics");
         observed.leaderships.last().map(|(_, _, node)| *node)

@@ -110,7 +110,7 @@ pub(crate) struct Items {
 
 impl Drop for Items {
     fn drop(&mut self) {
-        // No restart of the node reads this folder. If its removal fails, it is removed with the simulation's folder.
+        // A restarted node never reads this folder. If removing it fails, it goes with the simulation's folder.
         let _ = fs::remove_dir_all(&self.folder);
     }
 }

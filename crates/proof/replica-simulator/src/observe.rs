@@ -9,14 +9,14 @@ use quorate_oracle::linearizability::Operation;
 pub enum Breach {
     /// Two replicas of a partition hold a lease at the same time.
     TwoLeases {
-        /// The partition.
+        /// The partition that has two leaseholders.
         partition: u64,
-        /// The nodes of the two replicas that hold the lease.
+        /// The nodes of the two replicas that hold the partition's read lease at the same time.
         nodes: (usize, usize),
     },
     /// Two replicas of a partition applied different commands at the same position.
     Diverged {
-        /// The partition.
+        /// The partition whose replicas diverged.
         partition: u64,
         /// The node whose state machine diverged.
         node: usize,
@@ -27,7 +27,7 @@ pub enum Breach {
     NotLinearizable(Box<Operation>),
     /// The linearizability checker could not reach a verdict on this key.
     Undecided(String),
-    /// An acknowledged item is not there.
+    /// An item whose write was acknowledged is missing.
     Lost(String),
     /// An item is present although its write definitely failed.
     Undead(String),
@@ -35,16 +35,17 @@ pub enum Breach {
     Misplaced(String),
     /// A counter's final value does not match its increments.
     Miscounted {
-        /// The counter.
+        /// The key of the counter whose final value is wrong.
         key: String,
         /// The counter's final value.
         final_value: u64,
-        /// The lowest and highest final value that the counter's increments allow.
+        /// The lowest and highest final value that the counter may have, given its acknowledged increments and those of unknown
+        /// outcome.
         within: (u64, u64),
     },
-    /// A partition's replicas differ after the simulation has settled.
+    /// A partition's replicas still differ at the end of the simulation, after the faults have stopped.
     Unequal {
-        /// The partition.
+        /// The partition whose replicas differ.
         partition: u64,
         /// Two nodes whose replicas of the partition differ.
         nodes: (usize, usize),

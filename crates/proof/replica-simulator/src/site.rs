@@ -85,7 +85,7 @@ impl Network for Wire {
     }
 }
 
-/// A node's process.
+/// A simulated node's process, from one start to its next crash.
 pub(crate) struct Site {
     pub(crate) node: usize,
     pub(crate) incarnation: u32,

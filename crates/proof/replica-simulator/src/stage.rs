@@ -69,7 +69,7 @@ impl FaultRates {
     };
 }
 
-/// The mutable state that all parts of a simulated world share.
+/// The simulation's shared mutable state: its time, network faults, event log and violations.
 pub(crate) struct Scene {
     pub(crate) now_us: u64,
     pub(crate) fault_rates: FaultRates,

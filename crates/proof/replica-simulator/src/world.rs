@@ -27,7 +27,7 @@ use crate::stage::{ASK, Message, Stage, node_id, voter};
 const STEP_US: u64 = 2_000;
 const CLIENTS: u32 = 5;
 
-/// A runtime with a clock of its own.
+/// A Tokio runtime with its own simulated clock, which may drift from the simulation's true time.
 pub(crate) struct Clocked {
     pub(crate) runtime: Runtime,
     base: Instant,
@@ -63,7 +63,7 @@ impl Clocked {
         self.carry = whole % 1_000;
     }
 
-    /// Runs this runtime's tasks for one simulation step.
+    /// Advances this runtime's clock by `world_us` of true simulated time, and runs its tasks until then.
     fn run(&mut self, world_us: u64) {
         self.pass(world_us);
         simulate_clock(self.base);
@@ -105,7 +105,7 @@ pub(crate) struct Node {
     rate: u64,
     /// The start and end time of the node's current pause, which simulates SIGSTOP.
     pub(crate) paused: Option<(u64, u64)>,
-    /// When a node that is down starts again.
+    /// The simulated time at which this node restarts, while it is down.
     pub(crate) starts_us: u64,
 }
 

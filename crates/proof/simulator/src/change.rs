@@ -19,8 +19,8 @@ pub(crate) enum Change {
     Address,
     /// Rewrites the catalog record unchanged, so that every pending compare-and-set on an older revision fails.
     Claim,
-    /// Gives a standby a new incarnation number, which marks its data as a new copy. Does nothing if the standby is currently
-    /// promotable.
+    /// Gives a standby a new incarnation number, which marks its data as a new copy of the database. Does nothing if the catalog
+    /// lists that standby as promotable.
     Anew,
     RolledBack,
     Serving(u64),

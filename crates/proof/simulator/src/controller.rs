@@ -92,7 +92,7 @@ impl World {
         let decision = decide_failover(&FailoverFacts {
             topology: &seen,
             desired: Desired::Running,
-            // A requested failover to a Multi-AZ cluster's asynchronous standby waits until that has become the synchronous
+            // Ignore a requested failover to a Multi-AZ DB cluster's asynchronous standby, until that has become the synchronous
             // standby.
             order: database.order.as_ref().filter(|_| !database.names_second),
             primary_alive: is_alive(seen.primary.as_ref()?),
@@ -173,7 +173,8 @@ impl World {
         avoid.extend(topology.second.iter().map(NodeId::zone));
         if let Some((standby, _)) = topology.standby() {
             if self.rules.two_standbys {
-                // With two standbys every zone already has a member, so no zone is free for a replacement.
+                // With two standbys, each of the three zones already has a database server. No zone is free for a replacement
+                // standby.
                 return None;
             }
             let silent_ms = silent_since[index_of(standby)].map_or(0, |since| self.now - since);

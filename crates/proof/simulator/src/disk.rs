@@ -7,7 +7,7 @@
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Data {
     pub(crate) log: Vec<u64>,
-    /// Timelines, oldest first: number, and the position at which it begins.
+    /// The copy's timelines, oldest first. Each has its number, and the log position at which it begins.
     pub(crate) history: Vec<(u32, usize)>,
 }
 
@@ -25,7 +25,7 @@ pub(crate) struct Disk {
     pub(crate) data: Option<Data>,
     pub(crate) half_rewound: bool,
     pub(crate) marker: Option<Marker>,
-    /// A complete new copy of the data, which is to replace the current one.
+    /// A complete new copy of the simulated database, which is to replace the disk's current copy.
     pub(crate) fresh: Option<Data>,
 }
 

@@ -15,7 +15,7 @@ use crate::world::{Event, World};
 
 /// How long a node's agent waits for its database engine in one action, such as enabling synchronous replication.
 const BARRIER_TIMEOUT_MS: u64 = 10_000;
-/// How long the agent waits for the catalog.
+/// How long a simulated node's agent waits for the catalog's reply.
 pub(crate) const PATIENCE_MS: u64 = 2_000;
 /// Pause before a node's agent retries after a failed action.
 const RETRY_MS: u64 = 200;
@@ -28,7 +28,7 @@ pub(crate) enum Effect {
     /// Refreshes the agent's catalog view to the latest committed state.
     Newest,
     Change(Change),
-    /// Continues only if the latest catalog state says that this node is the primary at this epoch.
+    /// The agent continues only if the latest catalog state says that its node is the primary at this epoch.
     CheckPrimary(u64),
     /// Removes this node's database copy, if the latest catalog state no longer needs it.
     Leave,
@@ -68,7 +68,7 @@ enum Ended {
     Again,
     /// The agent waits for the reply to its request.
     Await,
-    /// The agent's action failed; it polls again after a pause.
+    /// The simulated agent's action failed. The agent polls again after a pause.
     Failed,
 }
 

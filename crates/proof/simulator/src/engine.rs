@@ -10,7 +10,7 @@ pub(crate) enum SyncName {
     /// A nonexistent standby, which makes every commit wait. Naming it is the first phase of safely enabling synchronous
     /// replication.
     Nobody,
-    /// The standby on this node.
+    /// Commits wait for the standby on the node with this index.
     Standby(usize),
 }
 
@@ -23,7 +23,7 @@ pub(crate) enum Exit {
     Killed,
 }
 
-/// A follower as its upstream sees it.
+/// A simulated primary's record of one standby or replica that streams its log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Peer {
     pub(crate) connection: u64,

@@ -8,7 +8,7 @@ use crate::node::Agent;
 use crate::record::{NODES, database, index_of};
 use crate::world::{Event, Proposal, World};
 
-/// A fault that lasts.
+/// An injected fault that lasts until the simulation heals it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// A fault that cuts a zone's power.
@@ -17,7 +17,7 @@ pub(crate) enum Fault {
     ProcessPaused(usize),
     /// A fault that pauses every process in a zone.
     ZonePaused(usize),
-    /// Two zones do not reach each other.
+    /// A fault that cuts the network between two zones.
     Cut(usize, usize),
 }
 

@@ -19,8 +19,8 @@ pub(crate) struct Local(pub(crate) u64);
 pub(crate) struct Agent {
     /// The agent's queued atomic actions.
     pub(crate) queue: VecDeque<Effect>,
-    /// A counter that grows whenever the agent plans actions or gets a reply. Replies and timeouts that carry an older value are
-    /// ignored.
+    /// The simulated agent's generation number, which grows whenever the agent plans actions or gets a reply. Replies and timeouts
+    /// that carry an older number are ignored.
     pub(crate) turn: u64,
     pub(crate) busy: bool,
     /// The time of the agent's next poll. The next field is that poll's sequence number.
@@ -39,7 +39,7 @@ pub(crate) struct Agent {
     pub(crate) silent_since: Option<u64>,
 }
 
-/// The state of a catalog voter that leads, or believes that it does.
+/// The state of a simulated catalog voter that is the Raft leader, or considers itself so.
 #[derive(Debug)]
 pub(crate) struct Leading {
     pub(crate) term: u64,
@@ -50,7 +50,7 @@ pub(crate) struct Leading {
     pub(crate) busy_until: u64,
 }
 
-/// One node and its zone.
+/// A simulated node, which is the only one in its zone.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) up: bool,
@@ -58,7 +58,7 @@ pub(crate) struct Node {
     pub(crate) boot: u32,
     pub(crate) process_paused: bool,
     pub(crate) zone_paused: bool,
-    /// Its clock's rate, in thousandths.
+    /// The speed of the node's clock, in thousandths of true simulated time.
     pub(crate) rate: u64,
     pub(crate) view: Store,
     pub(crate) is_view_stalled: bool,
@@ -125,7 +125,7 @@ impl Node {
         }
     }
 
-    /// Ends the engine.
+    /// Stops the node's simulated database server, if it runs, and records how it ended.
     pub(crate) fn end_engine(&mut self, exit: Exit) {
         if self.engine.take().is_some() {
             self.last_exit = exit;

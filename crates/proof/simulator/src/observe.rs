@@ -16,7 +16,7 @@ use crate::world::{Event, World};
 /// How many lines of the event trace are kept.
 const STORY_LINES_MAX: usize = 400;
 
-/// For this long after a node was wrongly considered dead, a new primary's start is attributed to that mistake.
+/// For this long after a running node was taken for dead, the checker attributes a new primary's start to that mistake.
 const WRONG_FOR_MS: u64 = 5_000;
 
 /// A violated guarantee that the simulation found.
@@ -30,9 +30,9 @@ pub enum Breach {
     Promotion(PromotionBreach),
     /// Split brain: a primary in an unreachable zone was still running when its successor took over.
     ServesBeside {
-        /// The older primary's node.
+        /// The node on which the replaced primary was still running.
         old: String,
-        /// The newer epoch.
+        /// The epoch of the new primary that had taken over.
         epoch: u64,
     },
     /// A complete copy of the database was removed before its replacement was ready.
@@ -48,15 +48,15 @@ pub enum Breach {
         /// The reused incarnation number.
         incarnation: u32,
     },
-    /// The catalog accepted a write from a replaced primary: it records the old epoch as served, or forgot an unfinished
-    /// failover.
+    /// The catalog accepted a record update from a replaced primary. The update marked the old epoch as serving, or erased a
+    /// failover that was still in progress.
     Outdated {
-        /// The present primary's epoch.
+        /// The epoch of the current primary, which replaced the one that wrote.
         epoch: u64,
     },
-    /// A primary was considered dead although its engine was running.
+    /// A needless failover: a primary was considered dead although its engine was running.
     Needless {
-        /// The node of that primary.
+        /// The node of the primary that was wrongly considered dead.
         old: String,
     },
     /// The database did not come back after the faults had ended.
@@ -193,8 +193,8 @@ impl World {
                 self.breach(Breach::Needless { old });
             }
         }
-        // The catalog cannot know yet that this node's disk was rolled back. The checks at an engine's start show that the node
-        // never becomes the primary.
+        // Do not check the promotion of a node whose disk was rolled back, which the catalog cannot know yet. Other checks, at an
+        // engine's start, verify that this node never runs as the primary.
         if self.nodes[index_of(node)].has_older_disk {
             return;
         }
@@ -239,7 +239,8 @@ impl World {
             return;
         };
         if self.now - self.taken_for_ended[old] <= WRONG_FOR_MS {
-            // The failover did not wait for a session timeout, so the old primary gets one lease period to learn of it.
+            // The old primary's node was taken for dead without waiting for its lease to expire. So check only after one lease
+            // period that the old primary has stopped.
             let lease = self.lease.lease_ms + self.lease.margin_ms;
             self.after(lease, Event::Outlived(old, epoch));
         } else {
@@ -247,7 +248,7 @@ impl World {
         }
     }
 
-    /// Records a violation if a primary of an older epoch still runs on the node `old`.
+    /// Records a split-brain violation if the node `old` still runs a primary of an epoch before `epoch`.
     pub(crate) fn observe_outlived(&mut self, old: usize, epoch: u64) {
         let engine = self.nodes[old].engine.as_ref();
         let leads = engine.is_some_and(|e| e.leads && e.epoch < epoch);

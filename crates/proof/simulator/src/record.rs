@@ -8,14 +8,14 @@ use quorate_control::{Entry, Record, Store, Stored};
 use quorate_rds::model::{Order, Topology};
 use serde::{Deserialize, Serialize};
 
-/// Id of the database, and its resource id.
+/// The simulated database's identifier, which also serves as its resource id.
 pub(crate) const ID: &str = "db";
 /// The catalog key of the simulated database's record.
 const KEY: &str = "rds/instance/db";
 /// The number of simulated nodes, one in each zone.
 pub(crate) const NODES: usize = 3;
 
-/// The fields of `rds::Instance` on which decisions about members depend.
+/// The simulated database's catalog record: those fields of `rds::Instance` that decisions about primaries and standbys depend on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Database {
     pub(crate) topology: Topology,
@@ -47,7 +47,7 @@ impl Database {
     }
 }
 
-/// The node of the zone with this index.
+/// The id of the simulated node with this index. Each zone has one node.
 pub(crate) fn node_id(index: usize) -> NodeId {
     let region: RegionName = "us-east-1".parse().expect("a region's name");
     region.zone(['a', 'b', 'c'][index]).node(1)

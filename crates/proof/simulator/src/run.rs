@@ -19,7 +19,7 @@ const ALONE_MS: u64 = 20_000;
 const ALONE_WITHIN_MS: u64 = 12_000;
 /// Time for resumed nodes to finish their pending work.
 const SETTLES_MS: u64 = 1_000;
-/// Time after the standby's loss by which in-flight writes are acknowledged, and the region knows of the loss.
+/// The time after a standby's loss within which in-flight writes are acknowledged, and the simulated region detects the loss.
 const ON_ITS_WAY_MS: u64 = 500;
 
 /// The result of simulating one seed.
@@ -27,7 +27,7 @@ const ON_ITS_WAY_MS: u64 = 500;
 pub struct RunResult {
     /// The violated guarantees; empty if all held.
     pub breaches: Vec<Breach>,
-    /// Writes that were acknowledged.
+    /// The number of client writes that the simulated database acknowledged.
     pub acknowledged: u64,
     /// The number of times that a standby was promoted.
     pub promotions: u64,

@@ -1,4 +1,5 @@
-//! Streaming between engines. Connections are numbered, and messages of older connections are dropped.
+//! Simulates streaming replication between database engines. Connections are numbered, and messages of older connections are
+//! dropped.
 
 use crate::engine::{Peer, SyncName};
 use crate::record::NODES;
@@ -33,7 +34,8 @@ impl World {
         let connection = engine.connection;
         let heard_at = engine.heard_at;
         let there = self.nodes[upstream].engine.as_ref().map(|e| e.run);
-        // A process that exits closes its connections. A cut link or a paused zone gives no such signal.
+        // The replica notices at once if its upstream's process has exited, because that closes the connection. A cut link or a
+        // paused zone gives no such signal.
         let closed =
             self.linked(node, upstream) && connection.is_some_and(|(_, at)| there != Some(at));
         let silent = now.saturating_sub(heard_at) > STREAM_SILENCE_MS;
@@ -178,7 +180,7 @@ impl World {
         self.release(to);
     }
 
-    /// Acknowledges the writes that no longer wait for a standby.
+    /// Acknowledges to clients those writes on this node's engine that no longer wait for a standby.
     pub(crate) fn release(&mut self, node: usize) {
         let Some(engine) = self.nodes[node].engine.as_mut() else {
             return;

@@ -36,32 +36,32 @@ pub(crate) enum Event {
     Poll(usize, u64),
     /// A node's agent carries out its next queued action.
     Act(usize, u64),
-    /// The agent's wait for a reply times out.
+    /// A simulated agent's wait for a reply times out.
     GiveUp(usize, u64),
     /// The reply to a linearizable catalog read, with the state that was read.
     Newest(usize, u64, Store),
     /// A linearizable catalog read reaches the leader.
     AskNewest(usize, u32, u64),
-    /// A proposal reaches the catalog.
+    /// A proposed transaction reaches the simulated catalog.
     Propose(Proposal),
     /// The outcome of an agent's proposal arrives.
     Answered(usize, u64, Outcome, Store),
     /// The outcome of a controller's proposal arrives.
     Decided(usize),
-    /// A catalog watch delivers this newer state to a node.
+    /// A node's watch of the catalog delivers this newer catalog state to it.
     Watch(usize, Store),
     /// A node renews its lease with the catalog's leader.
     Renew(usize),
     /// A lease renewal reaches the catalog's leader. Holds the node, its incarnation, the send time by its clock, and the receiver.
     Renewal(usize, u32, Local, usize),
-    /// The leader confirms a renewal with its quorum: the renewal's fields, the time of receipt by the leader's clock, and the
-    /// term.
+    /// The catalog's leader confirms a node's lease renewal with its quorum. Holds the fields of `Renewal`, the time of receipt by
+    /// the leader's clock, and the Raft term.
     Confirm(usize, u32, Local, usize, Local, u64),
     /// The leader's reply to a lease renewal: when the renewal was sent, and the catalog that the view must reach.
     Renewed(usize, Local, Store),
     /// The controller on this node, which considers itself the catalog's leader, polls.
     Control(usize),
-    /// Voters check whether the leader still leads.
+    /// The catalog's Raft voters check whether they need to elect a new leader.
     Election,
     /// A node's engine runs one step of replication: it connects to its source, and sends log to its replicas.
     Stream(usize),
@@ -81,9 +81,9 @@ pub(crate) enum Event {
     Outlived(usize, u64),
     /// A node that was considered dead responds again.
     Answers(usize),
-    /// A client writes.
+    /// A simulated client writes to the database.
     Write,
-    /// The catalog view of the gateway, which routes the database's endpoint, advances to this state.
+    /// The gateway's view of the catalog advances to this state. The gateway routes the database's endpoint by that view.
     Gateway(Store),
     /// The simulation injects a random fault.
     Break,
@@ -199,7 +199,7 @@ impl World {
         self.events.insert(key, event);
     }
 
-    /// True with this chance in a thousand, while faults are being injected.
+    /// Returns true with a probability of `of_thousand` in 1,000, but only while faults are being injected.
     pub(crate) fn unlucky(&mut self, of_thousand: u32) -> bool {
         self.faulty && self.rng.random_range(0..1_000) < of_thousand
     }
@@ -214,7 +214,7 @@ impl World {
         self.serial
     }
 
-    /// Whether two zones reach each other.
+    /// Whether the simulated network currently connects these two zones.
     pub(crate) fn linked(&self, one: usize, other: usize) -> bool {
         let pair = (one.min(other), one.max(other));
         one == other || !self.cut.contains_key(&pair)

@@ -1,5 +1,7 @@
-//! Runs simulation seeds with all safety rules kept, and with each one broken on purpose. `SEED=n cargo test -p quorate-simulator
-//! one_seed -- --nocapture` prints the event log of one; `SEEDS=n` runs more of them, `FROM=n` others.
+//! Runs the failover simulation for many random seeds: with all safety rules kept, and with each one broken on purpose.
+//!
+//! `SEED=n cargo test -p quorate-simulator one_seed -- --nocapture` prints one seed's event log. `SEEDS=n` runs more seeds, and
+//! `FROM=n` others.
 
 use quorate_simulator::{Breach, Rules, RunResult, run_seed};
 

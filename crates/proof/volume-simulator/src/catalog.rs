@@ -34,7 +34,8 @@ impl Catalog {
         index
     }
 
-    /// Starts replacing a suspect segment: adds a copy with a new number to its protection group.
+    /// Starts replacing a segment that is suspected to have failed, by adding a new copy to its protection group. Returns the new
+    /// copy's number.
     pub(crate) fn double(&mut self, index: GroupIndex, suspect: u32) -> Option<u32> {
         let doubled = self.groups.get(&index)?.doubled(suspect, self.next_copy)?;
         self.groups.insert(index, doubled);

@@ -16,7 +16,8 @@ pub(crate) enum Entry {
         /// Discards the earlier records that are above the LSN and of a lower epoch.
         discard: Vec<(Lsn, VolumeEpoch)>,
     },
-    /// Pages replace all records up to `base`. The state is written with them: `base` must not exceed its complete LSN.
+    /// Coalesced pages replace all of the segment's log records up to the LSN `base`. The segment's state is written with them,
+    /// because `base` must not exceed that state's complete LSN.
     Pages {
         state: SegmentState,
         base: Lsn,
@@ -25,7 +26,7 @@ pub(crate) enum Entry {
     },
 }
 
-/// The state that a store recovers at startup.
+/// The state, pages and log records that a simulated segment recovers from its disk at startup.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Content {
     pub(crate) state: SegmentState,
@@ -54,7 +55,7 @@ impl Disk {
         }
     }
 
-    /// Replays the log over the pages.
+    /// Recovers the simulated segment's content by replaying its log over its last checkpoint.
     pub(crate) fn content(&self) -> Content {
         let mut content = self.checkpoint.clone();
         for entry in &self.log {

@@ -107,8 +107,8 @@ impl World {
         (0..nodes / 3).map(|i| (first + i) % nodes).collect()
     }
 
-    /// Partitions a third of the nodes from the writer, then heals them, partitions another third and starts a new writer. The
-    /// two writers' quorums overlap minimally, and copies in the overlap are damaged.
+    /// Cuts a third of the storage nodes off from the volume's writer. Later it reconnects them, cuts off another third, and starts
+    /// a new writer. So the two writers' quorums overlap minimally, and the segments in the overlap are damaged.
     fn begin_swap(&mut self) {
         let nodes = self.nodes.len();
         let first = self.stage.chance.below(nodes);
@@ -245,7 +245,7 @@ impl World {
         }
     }
 
-    /// Clears the damage mark of copies that have been repaired.
+    /// Removes the segments that have been repaired from the simulation's list of damaged ones.
     pub(crate) fn forget_repaired(&mut self) {
         let nodes = &self.nodes;
         let places = &self.stage.places;

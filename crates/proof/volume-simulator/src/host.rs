@@ -34,7 +34,7 @@ impl Host {
         }
     }
 
-    /// Whether this host holds the latest epoch as the volume's writer.
+    /// Whether this simulated host is opening or writing the volume at the catalog's latest epoch.
     pub(crate) fn is_last(&self, stage: &Stage) -> bool {
         let epoch = match &self.role {
             Role::Idle => return false,
@@ -101,7 +101,7 @@ impl Host {
         true
     }
 
-    /// Whether the latest epoch's writer allows the copy that is being replaced in this protection group to be dropped.
+    /// Whether this host, as the latest epoch's writer, allows a protection group to drop the segment that is being replaced.
     pub(crate) fn lets_go(&self, group: GroupIndex, stage: &mut Stage) -> bool {
         let filled = !stage.rules.settles_unfilled;
         let Some(session) = self.session() else {

@@ -23,7 +23,7 @@ pub(crate) struct Acknowledged {
 
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
-    /// Every record, by its LSN. No LSN is given out twice.
+    /// Every log record that any simulated writer has created, by its LSN. No LSN is allocated twice.
     pub(crate) made: BTreeMap<Lsn, Made>,
     by_page: BTreeMap<PageId, Vec<Lsn>>,
     /// The list of log truncation points that each recovery decided on, by epoch.

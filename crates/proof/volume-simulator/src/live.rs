@@ -12,7 +12,7 @@ use crate::disk::{Content, Entry};
 use crate::message::{Followers, Page, Read};
 use crate::rules::Rules;
 
-/// Bytes of a page.
+/// The simulated volume's page size in bytes.
 pub(crate) const PAGE_BYTES: usize = 16;
 
 /// A segment's pages, each with the LSN of its last log record.
@@ -44,7 +44,7 @@ impl Live {
         }
     }
 
-    /// Applies the storage changes that the segment's protocol asked for, and returns the log entries to sync.
+    /// Applies to the simulated store the changes that the segment's protocol decided to persist. Returns the log entries to sync.
     pub(crate) fn store(
         &mut self,
         stored: &Stored,
@@ -125,7 +125,7 @@ impl Live {
         }
     }
 
-    /// The segment's state in the form of a `Sealed` reply, without promising an epoch.
+    /// The reply that the segment would give to a recovery's `Seal` request. The segment is unchanged, and promises no new epoch.
     pub(crate) fn as_sealed(&self) -> Option<Sealed> {
         let state = self.segment.state();
         let epochs = WriterEpochs {

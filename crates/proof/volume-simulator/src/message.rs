@@ -1,4 +1,4 @@
-//! Network messages.
+//! The network messages of the volume simulation.
 
 use bytes::Bytes;
 use quorate_volume::protocol::{
@@ -50,7 +50,7 @@ pub(crate) struct Read {
     pub(crate) epoch: VolumeEpoch,
 }
 
-/// The result of a page read.
+/// A simulated segment's reply to a page read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Page {
     Value(Bytes),

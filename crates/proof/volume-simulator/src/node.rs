@@ -16,14 +16,15 @@ use crate::rules::Rules;
 pub(crate) struct Node {
     pub(crate) zone: usize,
     pub(crate) up: bool,
-    /// How often the node has started.
+    /// The number of times that this simulated node has started.
     pub(crate) boot: u64,
     pub(crate) sync_ms: u64,
     pub(crate) disks: BTreeMap<Place, Disk>,
     pub(crate) copies: BTreeMap<Place, Live>,
     /// The node's possibly stale view of each protection group's set of copies.
     pub(crate) memberships: BTreeMap<GroupIndex, Membership>,
-    /// The highest epoch that each copy has promised in a reply.
+    /// For each segment on this node, the highest writer epoch that it has confirmed in a reply. It must refuse lower epochs from
+    /// then on.
     pub(crate) promised: BTreeMap<Place, VolumeEpoch>,
     /// Log entries that are written but not yet synced.
     log: VecDeque<(Place, Entry)>,

@@ -114,8 +114,8 @@ impl Opener {
         let history = writer.history().clone();
         stage.counts.recoveries += 1;
         stage.trace(|| format!("epoch {} writes from {}", self.epoch, writer.last().next()));
-        // An older recovery may finish after a newer one if it already had all its replies, so check against both neighbouring
-        // epochs.
+        // A recovery of a lower epoch may finish after one of a higher epoch, if it already had all its replies. So compare this
+        // truncation history with those of both the previous and the next finished recovery.
         let before = stage.ledger.finished.range(..self.epoch).next_back();
         let before = before.map_or_else(CutHistory::default, |(_, history)| history.clone());
         let checked = line_is_kept(&before, &history);

@@ -1,4 +1,5 @@
-//! Which copies of a node keep pages. `decide_pages` decides, by the memberships that the node has last heard of.
+//! Simulates the choice of which segments on a node keep pages. `decide_pages` makes it, from the protection group memberships that
+//! the node last heard of.
 
 use quorate_volume::protocol::{PagesDuty, PagesState, Sibling, decide_pages};
 

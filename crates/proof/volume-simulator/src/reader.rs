@@ -14,7 +14,8 @@ use crate::stage::Stage;
 struct ReaderPoll {
     memberships: BTreeMap<GroupIndex, Membership>,
     answers: BTreeMap<GroupIndex, BTreeMap<u32, Sealed>>,
-    /// The highest LSN acknowledged before the view was opened; the view must include it.
+    /// The highest LSN that was acknowledged before the reader began to open its snapshot (view) of the volume. That snapshot must
+    /// include it.
     acknowledged: Lsn,
     /// The count of damaged segments when the reader began to query them. None if one was unrepaired: a read quorum may then miss
     /// acknowledged writes.

@@ -33,6 +33,6 @@ pub struct Rules {
     pub relies_without_history: bool,
     /// Injected bug: a log-only segment does not fetch the pages after the segment that kept its node's pages has left.
     pub stays_without_pages: bool,
-    /// Every segment keeps pages, as in volume format 1. This is no bug, and violates no guarantee.
+    /// Every segment keeps its pages, and none is log-only, as in volume format 1. Unlike the other switches, this injects no bug.
     pub without_page_holders: bool,
 }

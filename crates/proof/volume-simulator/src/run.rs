@@ -21,7 +21,7 @@ pub struct RunResult {
     pub breaches: Vec<Breach>,
     /// The event trace, if requested.
     pub story: Vec<String>,
-    /// Event counters.
+    /// Counters of what happened in the simulation.
     pub counts: Counts,
     /// A hash of the simulation's events, to check determinism.
     pub hash: u64,

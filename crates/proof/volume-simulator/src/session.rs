@@ -1,4 +1,5 @@
-//! Drives a `Writer`: generates atomic units of page changes, sends records until they are complete, and handles replies.
+//! A simulated session of a volume's `Writer`. It generates atomic groups of page changes, sends their log records until a write
+//! quorum has them, and handles the segments' replies.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -25,7 +26,7 @@ const REFUSALS_MAX: usize = 2;
 pub(crate) struct Session {
     pub(crate) writer: Writer,
     pub(crate) is_fenced: bool,
-    /// Records that may have to be sent again.
+    /// The log records that the writer may have to resend to segments, by protection group.
     buffer: BTreeMap<GroupIndex, VecDeque<Record>>,
     /// Whether the writer buffers records until every segment has them. Otherwise it drops them once they are durable, and lagging
     /// segments need gossip.
@@ -60,7 +61,7 @@ impl Session {
         self.writer.epoch()
     }
 
-    /// Whether all writes planned for the time after the faults are acknowledged.
+    /// Whether this writer has made all writes planned for the time after the injected faults, and all its writes are durable.
     pub(crate) fn is_done(&self) -> bool {
         self.quiet_units >= QUIET_UNITS && self.writer.vdl() == self.writer.last()
     }
@@ -282,7 +283,8 @@ impl Session {
         }
     }
 
-    /// The writer's version of the protection group's set of copies, if the copy that is being replaced may be dropped.
+    /// Returns the membership epoch that the writer uses for this protection group, if the writer allows dropping the copy that is
+    /// being replaced. With `must_be_filled`, it does so only once the new copy has caught up.
     pub(crate) fn lets_go(
         &self,
         group: GroupIndex,

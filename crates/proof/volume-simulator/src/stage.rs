@@ -1,4 +1,5 @@
-//! State shared by all actors of a simulation: the clock, randomness, the catalog, the run's ground truth and the outbox.
+//! The state that all actors of a volume simulation share: the clock, randomness, the catalog, the ground truth for the checkers,
+//! and outgoing messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,21 +17,21 @@ use crate::rules::Rules;
 pub struct Counts {
     /// The number of volume recoveries that new writers began.
     pub openings: u64,
-    /// Recoveries that fenced a write quorum and decided on a log truncation point.
+    /// The number of volume recoveries that fenced a write quorum and chose a log truncation point.
     pub decided: u64,
-    /// Recoveries that finished.
+    /// The number of volume recoveries that finished.
     pub recoveries: u64,
     /// Node crashes.
     pub crashes: u64,
     /// The number of segments that lost synced records, or their protocol state.
     pub damaged: u64,
-    /// Copies that were lost with their disk.
+    /// The number of segments that were lost together with their disk.
     pub lost: u64,
-    /// Replacements of a copy that were started.
+    /// The number of segment replacements that were started.
     pub doubled: u64,
     /// The number of copy replacements that were completed.
     pub replaced: u64,
-    /// The number of copy replacements that were rolled back.
+    /// The number of segment replacements that were rolled back.
     pub taken_back: u64,
     /// The number of log records that writers created.
     pub records: u64,
@@ -40,13 +41,13 @@ pub struct Counts {
     pub voided: u64,
     /// The number of times that a copy coalesced log records into its pages.
     pub coalesced: u64,
-    /// The number of gossip replies that carried pages as well as records.
+    /// The number of gossip replies between segments that carried pages as well as log records.
     pub copied: u64,
-    /// Pages read and checked.
+    /// The number of pages that were read from the volume and checked.
     pub reads: u64,
     /// The number of volume snapshots opened from a read quorum of three copies, without a writer.
     pub found_views: u64,
-    /// Writers that learned that another one has taken over.
+    /// The number of writers that learned that a newer writer had fenced them.
     pub fenced: u64,
     /// The number of simulated network messages.
     pub messages: u64,
@@ -76,7 +77,8 @@ impl Counts {
     }
 }
 
-/// Acknowledged state that a volume segment has lost, tracked until it is repaired.
+/// The log records and epochs that a volume segment had acknowledged, and then lost. They are tracked until the segment is
+/// repaired.
 #[derive(Debug, Clone)]
 pub(crate) struct Damage {
     pub(crate) records: Vec<(Lsn, VolumeEpoch)>,

@@ -47,7 +47,7 @@ pub(crate) enum Event {
     Heal,
     /// Every node crashes.
     PowerFails,
-    /// Heals the partitioned nodes, partitions others, and has another host open the volume as its writer.
+    /// Reconnects the storage nodes that were cut off, cuts off the nodes in `cut`, and makes another host the volume's writer.
     Swap {
         cut: BTreeSet<usize>,
         damaged: Vec<usize>,

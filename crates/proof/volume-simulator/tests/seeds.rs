@@ -178,7 +178,8 @@ fn a_copy_that_goes_before_its_successor_is_filled_is_caught() {
     });
 }
 
-/// The limit of fault tolerance: recovery and write quorums of four overlap in two copies.
+/// If two copies of a protection group lose synced records, acknowledged writes can be lost. A recovery's quorum and a write quorum
+/// of four each may share only those two.
 #[test]
 fn two_copies_that_lost_what_they_had_synced_are_too_many() {
     let rules = Rules {
@@ -219,7 +220,8 @@ fn run_as_found(seed: u64) -> RunResult {
     run_seed(seed, rules, false)
 }
 
-/// A segment that restarts with more records than its writer knew of must count towards the quorum, or the durable LSN stalls.
+/// A segment may sync records and restart before it has replied to the writer. Those records must still count towards the write
+/// quorum, or the durable LSN stalls.
 #[test]
 fn a_copy_counts_that_restarts_before_its_answer_has_left() {
     for seed in [190, 313, 637] {

@@ -60,7 +60,7 @@ pub(crate) async fn drill(args: DrillArgs) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// Runs a drill in the regions of a data folder, or in temporary regions with the names in `own`.
+/// Runs a drill in temporary regions with the names in `own`. If `own` is none, runs it in the existing regions of the data folder.
 async fn in_region<V>(
     own: Option<&[&str]>,
     data: &DataOption,

@@ -153,8 +153,8 @@ async fn make_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
         )
         .await;
     }
-    // Create the archive's encryption key even without an archive. If this host is lost, it decrypts the certificate authority's
-    // key.
+    // Create the archive's encryption key even if no archive is configured. If this host is lost, that key is needed to decrypt the
+    // private key of the region's CA.
     if let Err(error) = give_key(layout, &region).await {
         tracing::warn!(%error, "the archive has no key: run `quorate region archive-key`");
     }

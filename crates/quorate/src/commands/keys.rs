@@ -54,7 +54,7 @@ async fn user_keys(regions: &[GatewayRegion]) -> anyhow::Result<Vec<UserKey>> {
         .await?)
 }
 
-/// The key of an IAM user.
+/// Reads the credentials of the IAM user's access key with this id.
 pub(super) async fn of_user(
     layout: &Layout,
     region: &RegionName,

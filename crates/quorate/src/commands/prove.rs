@@ -20,7 +20,7 @@ use crate::table::{print_json, say};
 
 /// The width of the table where no terminal says otherwise.
 const WIDTH: usize = 120;
-/// The number of leading text columns; the rest are numeric.
+/// The number of leading text columns in the results table of `quorate prove`. The other columns are numeric.
 const WORDY: usize = 3;
 
 /// Runs `quorate prove`. Its exit status: 0 when every promise held, 1 when one broke, 2 when a scenario could not be run.
@@ -84,7 +84,7 @@ fn setting(seconds: u64) -> anyhow::Result<String> {
     ))
 }
 
-/// The terminal's width. `stty` asks for it, because the call itself needs unsafe code.
+/// The terminal's width in columns. It is read with `stty`, because making the system call directly needs unsafe code.
 fn width() -> usize {
     let of_terminal = || {
         std::io::stdout().is_terminal().then_some(())?;

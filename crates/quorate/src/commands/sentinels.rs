@@ -22,7 +22,7 @@ struct RegionSentinels {
     region: RegionName,
     /// The Redis ACL user that may only query Sentinel.
     user: &'static str,
-    /// The password for querying Sentinel; `None` while no Sentinel runs.
+    /// The password with which applications query the Redis Sentinels; `None` while no Sentinel runs.
     password: Option<String>,
     sentinels: Vec<SentinelRow>,
 }
@@ -31,7 +31,7 @@ struct RegionSentinels {
 struct SentinelRow {
     node: String,
     zone: Option<ZoneName>,
-    /// The Sentinel's address for caches without transit encryption.
+    /// The address of this node's Redis Sentinel for caches without transit encryption.
     address: Option<SocketAddr>,
     /// The Sentinel's address for caches with transit encryption.
     tls_address: Option<SocketAddr>,

@@ -58,8 +58,8 @@ pub(crate) async fn show_status(args: ShowArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints a region's status. `shared` is the IP address of endpoints that have none of their own. Only a host with a gateway knows
-/// it.
+/// Prints a region's status. `shared` is the IP address of all endpoints that have no address of their own. It is none on a host
+/// without a gateway.
 fn show(region: &RegionStatus, shared: Option<IpAddr>) {
     say(&format!(
         "{}: catalog led by {} (term {})\n",

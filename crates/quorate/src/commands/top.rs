@@ -14,7 +14,8 @@ const REFRESH_EVERY: Duration = Duration::from_secs(2);
 const ROWS_MAX: usize = 10;
 const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
 
-/// Refreshes in a terminal, and otherwise prints once.
+/// Runs `quorate top`, which shows a DB instance's load and sessions, or ends one session. It keeps refreshing in a terminal, and
+/// otherwise prints once.
 pub(crate) async fn top(args: TopArgs) -> anyhow::Result<()> {
     let region = region_of(&args).await?;
     if let Some(session) = args.end {

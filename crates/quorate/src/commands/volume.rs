@@ -20,7 +20,7 @@ use crate::table::{print_json, print_table, say};
 const RATE_OVER_MS: u64 = 1_000;
 /// The timeout for a second status report of the volume. The writer's node reports several times a second, unless it is down.
 const RATE_WITHIN: Duration = Duration::from_secs(5);
-/// The polling interval.
+/// The interval at which `quorate volume` polls a volume's status.
 const ASK_EVERY: Duration = Duration::from_millis(200);
 
 #[derive(Serialize)]

@@ -17,7 +17,7 @@ use quorate_installation::layout::Layout;
 const KEY: &str = "drill";
 const LINES_MAX: usize = 2_000;
 
-/// The progress of a drill.
+/// The state and output of a drill that the web console started.
 #[derive(Serialize)]
 struct Run {
     kind: String,

@@ -34,7 +34,8 @@ impl AllDatabases {
         let name = arn
             .strip_prefix(&format!("arn:aws:rds:{}:{}:", call.region, call.account))
             .and_then(|rest| rest.split_once(':'));
-        // Allow only identifier characters: others could name a Multi-AZ DB cluster's record under an instance's ARN.
+        // Allow only letters, digits and hyphens in the ARN's identifier. With other characters, a DB instance's ARN could name the
+        // catalog record of a Multi-AZ DB cluster.
         let Some((region, (kind, id))) = region
             .zip(name.filter(|(_, id)| id.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')))
         else {

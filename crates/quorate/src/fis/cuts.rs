@@ -62,7 +62,8 @@ pub(super) async fn rejoin(
     Ok(result?)
 }
 
-/// The directed links from `own` to the other regions, and back from those that this gateway serves.
+/// Lists the inter-region links that isolating the region `own` must cut, each as its source and destination. They lead from `own`
+/// to each of `others`, and back from those of them that this gateway serves.
 fn ways<'a>(
     own: &'a RegionClients,
     others: &'a [RegionName],
@@ -96,8 +97,8 @@ async fn transaction(
     let Some(link) = catalog.read::<Link>(to).await? else {
         return Ok(Txn::new().discard::<Cut>(to));
     };
-    // Every change of a `Cut` record also rewrites its link's record, so the link's revision guards both against concurrent
-    // changes.
+    // Every change of a link's `Cut` record also rewrites the link's own record. A condition on that record's revision therefore
+    // guards both against concurrent changes.
     let before = catalog.read::<Cut>(to).await?.map(|stored| stored.record);
     let mut cut = before.unwrap_or(Cut {
         holds: BTreeSet::new(),

@@ -11,7 +11,7 @@ use quorate_fis::{FaultError, Hold};
 
 use crate::fis::world::RegionClients;
 
-/// The timeout and polling interval for the nodes' confirmation.
+/// The timeout and polling interval for nodes to confirm that a simulated power outage has begun or ended.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(15);
 const ASK_EVERY: Duration = Duration::from_millis(30);
 

@@ -27,13 +27,14 @@ struct PowerSwitch {
     /// The folder of the node's cache members.
     caches: PathBuf,
     lease: Lease,
-    /// When this node first saw each requested outage.
+    /// When this node first saw each simulated power outage that FIS has requested.
     seen: BTreeMap<String, Instant>,
-    /// The replication group's resource id for each active outage.
+    /// For each active simulated power outage, the resource id of the replication group that it affects.
     held: BTreeMap<String, String>,
 }
 
-/// Carries out the outages of this zone until `stop`. A frozen engine could not shut down cleanly, so all outages end then.
+/// Applies FIS's simulated power outages of this zone to the node's caches, until `stop`. All outages end then, because a frozen
+/// engine could not shut down cleanly.
 pub(crate) fn follow_outages(
     parts: &AgentParts<'_>,
     stop: CancellationToken,

@@ -30,7 +30,8 @@ pub(super) async fn of_engines(
     let Some(mut resource) = found else {
         return Ok(None);
     };
-    // An agent reports a frozen engine only once its health check has timed out.
+    // Treat the cache nodes in a zone with a simulated power outage as down at once. Their agents report a frozen engine only after
+    // its health check has timed out.
     for outage in catalog.view().list::<Outage>()? {
         if resource.kind == "cache" && outage.record.group == id {
             let zone = Some(outage.record.zone);
@@ -74,7 +75,8 @@ pub(super) async fn of_table(
     }
     tables.push(first);
     let backlogs: Vec<_> = tables.iter().flat_map(|t| t.replication.values()).collect();
-    // Under load some writes are always queued. A direction has caught up when none of them is old.
+    // Under load, some writes are always queued for replication. So replication from one region to another counts as caught up if
+    // no queued write is old.
     let has_caught_up = backlogs.iter().filter(|backlog| {
         let flows = backlog.trouble.is_none() && backlog.oldest_ms < CAUGHT_UP_MS;
         !backlog.is_copying && (backlog.pending == 0 || flows)

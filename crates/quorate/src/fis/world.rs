@@ -25,7 +25,7 @@ struct RegionWorld {
     served: Vec<RegionClients>,
 }
 
-/// FIS, above the other services of a gateway.
+/// Creates a gateway's Fault Injection Service (FIS), which calls the other services in `apis`.
 pub(crate) fn fis_service(
     regions: &[GatewayRegion],
     apis: &[Arc<dyn Service>],

@@ -86,7 +86,7 @@ impl Nodes {
 pub(crate) struct Children {
     layout: Layout,
     config: Option<PathBuf>,
-    /// Further options of each node.
+    /// Additional command-line options that every node process is started with.
     options: Vec<String>,
     nodes: Arc<Mutex<BTreeMap<NodeId, Option<Child>>>>,
     /// When each node was last killed or paused, until it is started or resumed.
@@ -299,8 +299,8 @@ impl Children {
         Ok(())
     }
 
-    /// Stops all nodes in order: engines first, everywhere. A cluster's engine writes its last checkpoint to segments of
-    /// several nodes, so none ends before.
+    /// Stops all nodes cleanly: first the engines on every node, then the nodes themselves. An Aurora engine writes its last
+    /// checkpoint to segments on several nodes, so no node may exit before all engines have.
     pub(crate) async fn stop_all(&self) {
         let mut nodes = self.nodes.lock().await;
         for (node, child) in nodes.iter_mut() {
@@ -327,7 +327,7 @@ impl Children {
             .flat_map(family)
             .collect();
         for child in nodes.values_mut() {
-            // The end of its standard input tells the node to stop.
+            // Closing a node's standard input tells it to stop.
             drop(child.as_mut().and_then(|child| child.stdin.take()));
         }
         for (node, slot) in nodes.iter_mut() {

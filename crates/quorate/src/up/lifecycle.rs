@@ -35,7 +35,7 @@ const RETRY: Duration = Duration::from_millis(20);
 /// The timeout at startup for the nodes to report their engines.
 const HOSTS_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The parts of a `quorate up` that outlast a reset.
+/// The state of a `quorate up` process that survives a test mode reset.
 pub(super) struct Site {
     pub(super) layout: Layout,
     pub(super) is_temporary: bool,
@@ -146,11 +146,12 @@ impl Site {
         running.is_starting = true;
         layout.save_running(&running)?;
         if self.config.is_for_tests {
-            // Finish the regions' setup before serving: test suites begin as soon as the port is open.
+            // In test mode, finish setting up the regions before serving API calls: test suites begin as soon as the port is open.
             self.set_up(regions).await?;
             switch.connect(backends);
         } else {
-            // Serve before the regions' setup ends: a region without a quorum must not keep the others from serving.
+            // Serve API calls while the regions are still being set up: a region without a quorum must not keep the others from
+            // serving.
             switch.connect(backends);
             self.set_up(regions).await?;
         }

@@ -1,4 +1,4 @@
-//! moto's server beside the region.
+//! Runs a server of moto, the AWS emulator, beside the regions of `quorate up`.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};

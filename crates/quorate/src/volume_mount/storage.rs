@@ -35,11 +35,11 @@ pub(super) struct State {
     pub(super) overlay: Weak<Overlay>,
     mounted: Option<Mounted>,
     pub(super) follower: Option<Arc<Follower>>,
-    /// The read-only view at a later LSN that the reader will switch to, and the reader's last local write before that view was
-    /// opened.
+    /// The newer read-only snapshot (view) of the volume that this reader will switch to. Also the stamp of the reader's last local
+    /// write before that snapshot was opened.
     pub(super) next_view: Option<(FileSystem, Stamp)>,
-    /// During a reader's promotion: the volume's file system, opened for writing, until the reader's own files replace its
-    /// contents.
+    /// The volume's file system, opened for writing during a reader's promotion. It is kept here until the reader's own files have
+    /// replaced its contents.
     pub(super) sealed: Option<FileSystem>,
 }
 
@@ -212,7 +212,8 @@ impl Storage {
     }
 }
 
-/// Gives the root directory to the engine's account alone. After mounting, only root could change the owner.
+/// Makes the engine's OS account the owner of the volume's root directory, with mode 0700. Once the volume is mounted, only root
+/// could change the owner.
 fn own(files: &FileSystem, (uid, gid): (u32, u32)) -> Result<(), FsError> {
     let set = SetAttributes {
         mode: Some(0o700),

@@ -3,7 +3,8 @@
 use quorate_control::{CatalogError, NodeRecord, View};
 use quorate_volume::VOLUME_FORMAT;
 
-/// The newest format that every node reads. Any node may get a segment, archive the log, or restore from it.
+/// The newest Aurora volume format that every node of the region can read. Any node may get a segment, archive the log, or restore
+/// from it.
 pub(crate) fn common_format(view: &View) -> Result<u32, CatalogError> {
     let nodes = view.list::<NodeRecord>()?;
     Ok(nodes

@@ -19,7 +19,7 @@ pub const MOUNT_COMMAND: &str = "volume-mount";
 pub struct MountSpec {
     /// The file of the node's identity.
     pub identity: PathBuf,
-    /// The node.
+    /// The node on which the mount process runs.
     pub node: NodeId,
     /// Where the volume's segments lie.
     pub layout: Layout,
@@ -52,7 +52,8 @@ pub enum MountMode {
         view: u64,
         /// The overlay file, which holds the reader's local writes.
         overlay: PathBuf,
-        /// Whether there is no writer to catch up from, so that the reader's snapshot must include all acknowledged writes.
+        /// Whether the cluster has no writer that this reader could catch up from. The reader's snapshot of the volume must then
+        /// include all acknowledged writes.
         alone: bool,
         /// Whether the reader's mount can switch to newer snapshots of the volume and be promoted ([`MountStep`]s). That needs an
         /// engine that keeps its files equal to the writer's, block by block.
@@ -64,7 +65,7 @@ pub enum MountMode {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MountOrder {
-    /// Segments were added or replaced.
+    /// Use this new placement of the volume's segments, because some were added or replaced.
     Layout(Layout),
     /// A command for a reader's mount, answered by [`MountNews::Done`] with the same number.
     Step(u64, MountStep),
@@ -77,16 +78,18 @@ pub enum MountOrder {
 pub enum MountStep {
     /// Open a new read snapshot (view) of the volume, with all acknowledged writes.
     OpenView(Layout),
-    /// Switch to the read snapshot (view) that was just opened. The engine must have replayed the log up to that snapshot.
+    /// Switch the mount to the volume snapshot (view) that `OpenView` opened. The engine must have replayed the writer's log up to
+    /// that snapshot.
     MoveView,
-    /// Open the volume for writing at an epoch that the catalog assigned to this mount, which fences the old writer. The mount
-    /// still serves the reader's files.
+    /// Open the volume for writing, at an epoch that the catalog assigned for this reader's promotion. That fences the old writer.
+    /// The mount keeps serving the reader's files.
     Seal(VolumeEpoch, Layout),
-    /// Give the reader the rest of the volume's WAL, after the old writer has been fenced.
+    /// Add the WAL that the volume has and the reader lacks to the reader's files. The old writer must be fenced already.
     InheritLog,
     /// Make the promoted reader's files the volume's content. The engine must have replayed all of the log.
     HandOver,
-    /// Serve the files of the volume that was opened for writing, instead of the reader's snapshot. No engine may be running.
+    /// Serve the files of the volume that `Seal` opened for writing, instead of the reader's snapshot. No engine may be running on
+    /// the mount.
     Remount,
 }
 
@@ -96,7 +99,7 @@ pub enum MountStep {
 pub enum MountNews {
     /// The progress of opening the volume.
     Opening(String),
-    /// The volume is mounted.
+    /// The mount process has mounted the volume.
     Mounted {
         /// The volume's LSN when it was mounted.
         at: Lsn,

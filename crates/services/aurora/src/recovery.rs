@@ -1,4 +1,4 @@
-//! Aurora's clusters after a disaster.
+//! Disaster recovery of Aurora clusters.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ use quorate_volume::protocol::WRITE_QUORUM;
 /// changes, which the segments have seen.
 const MEMBERSHIP_GAP: u32 = 16;
 
-/// The disaster recovery hook of Aurora's clusters.
+/// The hook through which disaster recovery handles Aurora clusters.
 pub struct Clusters;
 
 impl Recoverable for Clusters {

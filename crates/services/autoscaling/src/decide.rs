@@ -55,7 +55,8 @@ pub(crate) fn track(policy: &Tracking, kind: Kind, present: u32, minutes: &[Opti
     low.map_or(present, |peak| fitting(peak).min(present))
 }
 
-/// The capacity that a step policy wants, when its alarm's metric lies `breach` above the threshold.
+/// The capacity that a step scaling policy requests when its alarm's metric exceeds the threshold by `breach`. None if no step
+/// adjustment applies.
 pub(crate) fn step(policy: &Steps, present: u32, breach: f64) -> Option<u32> {
     let inside = policy
         .step_adjustments

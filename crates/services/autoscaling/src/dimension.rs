@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 /// The service namespaces that Quorate scales itself.
 pub(crate) const NAMESPACES: [&str; 3] = ["dynamodb", "elasticache", "rds"];
 
-/// One dimension of one resource.
+/// A capacity that Application Auto Scaling can change: one scalable dimension of one resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Scalable {
     /// `ResourceId`, as in `table/orders/index/by-date`.
     pub(crate) resource: String,
-    /// `ScalableDimension`.
+    /// The API's `ScalableDimension`, as in `dynamodb:table:ReadCapacityUnits`.
     pub(crate) dimension: String,
     pub(crate) kind: Kind,
 }
@@ -66,7 +66,7 @@ impl Scalable {
         })
     }
 
-    /// The throughput of a table or index. `side` is `Read` or `Write`.
+    /// The scalable throughput of a DynamoDB table or index. `side` is `Read` or `Write`.
     pub(crate) fn of_table(
         table: &str,
         index: Option<&str>,
@@ -100,7 +100,7 @@ impl Scalable {
         self.dimension.split(':').next().unwrap_or_default()
     }
 
-    /// The name of the table, cluster or group.
+    /// The name of the scaled DynamoDB table, Aurora cluster or ElastiCache replication group.
     pub(crate) fn name(&self) -> &str {
         self.resource.split(['/', ':']).nth(1).unwrap_or_default()
     }

@@ -1,4 +1,4 @@
-//! One region as auto scaling reaches it.
+//! Application Auto Scaling's access to one region.
 
 use std::sync::Arc;
 
@@ -12,17 +12,17 @@ use crate::model::Target;
 
 /// The parts of one region that the service needs.
 pub struct ScalingRegion {
-    /// Its name.
+    /// The region's name.
     pub name: RegionName,
-    /// The account that owns its resources.
+    /// The AWS account that owns the region's resources.
     pub account: AccountId,
-    /// Its catalog.
+    /// The region's catalog.
     pub catalog: Catalog,
     /// RDS, ElastiCache, DynamoDB and CloudWatch.
     pub apis: Vec<Arc<dyn Service>>,
     /// The seconds that count as a minute for auto scaling. Tests shorten it.
     pub minute_s: u64,
-    /// Seconds after the end of a minute by which its metrics can be read.
+    /// The delay in seconds after the end of a minute until that minute's CloudWatch metrics can be read.
     pub metrics_delay_s: u64,
 }
 
@@ -46,7 +46,7 @@ impl ScalingRegion {
         }
     }
 
-    /// The end of the last minute whose metrics can be read.
+    /// The Unix time at which the latest minute with readable CloudWatch metrics ended.
     pub(crate) fn measured_until_s(&self) -> u64 {
         (quorate_base::UnixMillis::now().seconds() - self.metrics_delay_s) / self.minute_s
             * self.minute_s

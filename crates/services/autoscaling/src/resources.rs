@@ -14,12 +14,12 @@ const OWN_READER: &str = "application-autoscaling-";
 
 pub(crate) struct Resource {
     pub(crate) capacity: Capacity,
-    /// The other regions of a global table.
+    /// The other regions in which the resource has replicas, if it is a DynamoDB global table.
     pub(crate) replicas: Vec<String>,
     parts: Parts,
 }
 
-/// The service-specific details needed to change a resource's capacity.
+/// The data, specific to a resource's service, that auto scaling needs to change its capacity.
 enum Parts {
     Table {
         units: Value,
@@ -212,7 +212,8 @@ impl Resource {
             }
             Parts::Cluster { writer, removable } => {
                 for number in present..to {
-                    // The reader's name is deterministic, so a second gateway's duplicate request is refused.
+                    // Derive the new Aurora reader's name from the scaling activity's id. If a second gateway runs the same
+                    // activity, RDS then refuses its request as a duplicate.
                     add_reader(
                         client,
                         of,

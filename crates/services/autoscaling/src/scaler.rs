@@ -109,7 +109,7 @@ async fn poll(
     }
 }
 
-/// Finishes or begins a scaling activity. True if this gateway must execute it.
+/// Finishes or begins a scaling activity of a scalable target. Returns true if this gateway must execute the capacity change.
 async fn advance(
     region: &ScalingRegion,
     target: &mut Target,

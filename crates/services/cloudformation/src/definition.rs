@@ -1,4 +1,5 @@
-//! From a template's text to a checked definition: parameters, files from S3, and transforms.
+//! Turns a CloudFormation template's text into a validated stack definition: resolves its parameters, its files from S3, and its
+//! transforms.
 
 use http::{Request, Uri};
 use quorate_sdk::Client;

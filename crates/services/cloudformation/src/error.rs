@@ -9,7 +9,7 @@ pub(crate) type Result<T, E = Failure> = std::result::Result<T, E>;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
-    /// A catalog operation failed. The stack's background job restarts from the catalog's records.
+    /// A catalog operation failed. The CloudFormation stack's background job then restarts from its records in the catalog.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     #[error(transparent)]

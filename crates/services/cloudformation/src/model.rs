@@ -85,7 +85,7 @@ pub(crate) struct Operation {
     pub(crate) change_set: Option<String>,
     pub(crate) on_failure: OnFailure,
     pub(crate) deadline: Option<UnixMillis>,
-    /// Logical ids that a deletion retains, or that a rollback skips.
+    /// The logical ids of the stack's resources that a deletion retains, or that a rollback skips.
     pub(crate) passed_over: BTreeSet<String>,
     /// Whether a deletion leaves behind what it cannot delete.
     pub(crate) is_forced: bool,
@@ -133,7 +133,8 @@ impl Stack {
         Ok(view.table::<R>()?.with_prefix(self.id()).cloned().collect())
     }
 
-    /// Sets the stack's status, and adds the stack's record and its event to a transaction. The caller makes the write conditional.
+    /// Sets the stack's status, and adds the stack's record and a stack event to `txn`. The caller must add the condition that
+    /// guards against concurrent changes.
     pub(crate) fn enter(
         &mut self,
         status: Status,

@@ -85,7 +85,7 @@ async fn secret_value(client: &Client, reference: &str) -> Result<String> {
         .ok_or_else(|| failed(format!("The secret {id} has no JSON key {key}.")))
 }
 
-/// Carries out a `GenerateSecretString`.
+/// Generates a secret's value according to the `GenerateSecretString` property of its CloudFormation resource.
 pub(crate) fn generate_secret(rules: &Value) -> Result<String> {
     let excluded = text(&rules["ExcludeCharacters"]);
     let class = |flag: &str, has: fn(&char) -> bool| {

@@ -16,9 +16,9 @@ const STACKS_MAX: usize = 2_000;
 
 /// The service's handle on one region.
 pub struct StackRegion {
-    /// Its catalog.
+    /// The region's catalog.
     pub catalog: Catalog,
-    /// The client for the region's AWS APIs.
+    /// The client with which CloudFormation calls the region's AWS APIs.
     pub client: Client,
     /// Whether stacks skip other services' resources that cannot be created: the setting `skip_other_types`.
     pub skips_other_types: bool,
@@ -81,7 +81,8 @@ impl StackRegion {
         Ok(self.view().table()?.shared(id).unwrap_or_else(empty))
     }
 
-    /// A stack's resources by logical id. If a resource is being replaced, a rollback gets the old one.
+    /// A stack's resources by logical id. A resource that is being replaced has two records: during a rollback this returns the old
+    /// one.
     pub(crate) fn resources(
         &self,
         stack: &Stack,

@@ -20,9 +20,9 @@ const RESOURCES_MAX: usize = 10;
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
 )]
 pub enum Class {
-    /// Changes that succeeded.
+    /// API calls that changed something and succeeded.
     Change,
-    /// Calls that policies refused or would refuse, and changes that failed.
+    /// API calls that IAM policies denied, or would deny if enforced, and calls for a change that failed.
     Refusal,
     /// Calls without a valid signature.
     Unauthenticated,
@@ -31,7 +31,8 @@ pub enum Class {
 }
 
 impl Class {
-    /// The class's space quota. It is small because every process holds a copy of the catalog.
+    /// The space quota for this class of audit records. It is small, because they are in the catalog, of which every process holds
+    /// a copy.
     pub(crate) fn bytes_max(self) -> usize {
         match self {
             Class::Change => 4 << 20,

@@ -15,7 +15,7 @@ pub struct Lookup {
     pub attributes: Vec<(String, String)>,
     /// Only calls that failed, or that policies would have refused.
     pub only_refused: bool,
-    /// The earliest time.
+    /// The time of the earliest audit records to return.
     pub since: UnixMillis,
     /// Only audit records with ids below this one, for pagination.
     pub before: Option<String>,
@@ -24,7 +24,7 @@ pub struct Lookup {
 }
 
 impl Lookup {
-    /// The records with their ids, newest first.
+    /// Finds the audit records that match this search, and returns them with their ids, newest first.
     ///
     /// # Errors
     /// The catalog cannot be read.

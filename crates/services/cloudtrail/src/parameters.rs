@@ -1,4 +1,5 @@
-//! The parameters of a call as a record shows them. Only the parameters that its operation lists keep their values.
+//! Converts an API call's parameters to the form in its CloudTrail audit record. Only the parameters that the operation lists for
+//! auditing keep their values.
 
 use serde_json::{Map, Value, json};
 

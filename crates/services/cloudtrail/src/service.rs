@@ -73,7 +73,7 @@ impl Input {
             "InvalidLookupAttributesException",
             "A lookup attribute is not known, or there are too many.",
         )?;
-        // An id begins with its time in milliseconds.
+        // An audit record's id begins with its time in milliseconds, so the end time becomes an upper bound on ids.
         let end = self
             .end_time
             .cloned()

@@ -24,10 +24,10 @@ use crate::event::{Class, Event};
 pub(crate) const KEPT_MS: u64 = 90 * 24 * 3_600_000;
 /// The batching interval for audit records of refused calls: they cause at most one commit in this time.
 const GATHER: Duration = Duration::from_secs(1);
-/// How long the response to a change waits for its audit record to commit.
+/// How long the response to a mutating API call waits for the call's audit record to commit.
 const COMMIT_WAIT: Duration = Duration::from_secs(2);
 
-/// A stored audit record. Ids sort by time.
+/// An audit record as the catalog stores it. Its id sorts by time.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Kept {
     pub(crate) at: UnixMillis,
@@ -76,7 +76,7 @@ pub(crate) struct RegionTrail {
     filled: Notify,
 }
 
-/// The trails of the regions that a process serves.
+/// The CloudTrail audit trails of all regions that this process serves.
 pub struct Trail {
     pub(crate) regions: Vec<Arc<RegionTrail>>,
 }

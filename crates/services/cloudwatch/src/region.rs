@@ -1,4 +1,4 @@
-//! One region as CloudWatch reaches it.
+//! CloudWatch's access to one region.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,23 +10,23 @@ use quorate_wire::frame::Refusal;
 
 use crate::history::MetricHistory;
 
-/// The parts of one region that the service needs.
+/// CloudWatch's dependencies in one region.
 pub struct WatchRegion {
-    /// Its name.
+    /// The region's name.
     pub name: RegionName,
-    /// The account that owns its resources.
+    /// The AWS account that owns the region's resources.
     pub account: AccountId,
-    /// Its catalog.
+    /// The region's catalog.
     pub catalog: Catalog,
-    /// Its metrics.
+    /// The region's stored metric history.
     pub history: Arc<MetricHistory>,
-    /// Delivers its alarms' notifications.
+    /// The sender of the notifications of the region's alarms.
     pub notifier: Arc<dyn Notifier>,
     /// The reader of the region's Contributor Insights rules.
     pub rules: Option<Arc<dyn InsightRules>>,
 }
 
-/// Carries out the actions of alarms.
+/// Sends the notifications that CloudWatch alarms' actions ask for.
 pub trait Notifier: Send + Sync {
     /// Sends an alarm's message to the SNS topic or other target that the ARN `action` names. Returns false if no receiver is
     /// configured for it.
@@ -36,9 +36,9 @@ pub trait Notifier: Send + Sync {
 /// The counts of one rule of Contributor Insights.
 #[derive(Default)]
 pub struct Contributions {
-    /// The names of a key's parts.
+    /// The labels of the parts of an item key in this Contributor Insights rule, as in `PartitionKey`.
     pub key_labels: Vec<&'static str>,
-    /// The counts by key and period start. The empty key stands for all unlisted keys.
+    /// The rule's counts, by item key and then by each period's start. The empty key stands for all keys that are not listed.
     pub values: BTreeMap<Vec<String>, BTreeMap<u64, f64>>,
 }
 

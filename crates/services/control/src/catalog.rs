@@ -31,7 +31,7 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    /// A catalog over a backend.
+    /// Creates a catalog handle that reads and commits through this backend.
     #[must_use]
     pub fn new(backend: Arc<dyn Backend>) -> Catalog {
         Catalog { backend }

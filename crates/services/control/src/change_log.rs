@@ -7,7 +7,7 @@ use quorate_base::Revision;
 use crate::record::Record;
 use crate::store::Change;
 
-/// The most keys in the change log. A reader that lags further rereads everything.
+/// The maximum number of recently changed keys that a catalog view remembers. A reader that lags further rereads everything.
 const KEYS_MAX: usize = 4_096;
 
 #[derive(Default)]

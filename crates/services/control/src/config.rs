@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Leases. `docs/internals/leases.md` says how the defaults were chosen.
+/// The timing of nodes' leases. `docs/internals/leases.md` says how the defaults were chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LeaseConfig {
@@ -36,7 +36,7 @@ impl LeaseConfig {
         Duration::from_millis(self.lease_ms + self.margin_ms)
     }
 
-    /// Time between renewals: a lease survives the loss of several.
+    /// The interval between a node's lease renewals. It is short enough that the lease survives several lost renewals.
     #[must_use]
     pub fn renew_every(&self) -> Duration {
         Duration::from_millis(self.lease_ms / 6)

@@ -42,7 +42,7 @@ pub struct Plan {
     pub what: String,
 }
 
-/// The decision logic of one service.
+/// A service's controller, which plans catalog changes from the catalog's records and the nodes' state.
 pub trait Controller: Send {
     /// The changes that are due, at most one to each record.
     ///
@@ -158,7 +158,7 @@ impl<C: Controller> Passes<'_, C> {
             ..
         } = self;
         replica.catch_up().await;
-        // Only the leader decides.
+        // Only the catalog's leader has the nodes' sessions, and only it runs controllers.
         let Ok(sessions) = replica.sessions() else {
             return Ok(false);
         };

@@ -34,7 +34,7 @@ const REFUSAL: Duration = Duration::from_millis(500);
 /// The retry delay for a node that does not respond or has exited.
 const AGAIN: Duration = Duration::from_millis(100);
 
-/// When processes of nodes were seen to have ended.
+/// For each node whose process is known to have exited, the time at which that was first seen.
 #[derive(Debug, Default)]
 pub(crate) struct Deaths(Mutex<HashMap<NodeId, Instant>>);
 
@@ -107,7 +107,7 @@ pub async fn watch_deaths(replica: Arc<Replica>, caller: Arc<Caller>, on_end: On
     }
 }
 
-/// A task that ends with its owner.
+/// The handle of a task that watches for one node's exit. Dropping it aborts the task.
 struct Watch(AbortHandle);
 
 impl Drop for Watch {

@@ -8,7 +8,7 @@ use crate::error::CatalogError;
 use crate::record::{Record, key_of};
 use crate::view::View;
 
-/// The id of the only record of its table.
+/// The catalog id of the one record of node addresses and certificate revocations.
 pub const DIRECTORY_ID: &str = "current";
 
 impl Record for Directory {

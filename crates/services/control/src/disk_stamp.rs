@@ -47,7 +47,7 @@ impl DiskStamp {
 /// A detected disk rollback: the counter on disk does not cover the one in the catalog.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rollback {
-    /// The rollback counter found on the disk.
+    /// The disk rollback counter as the node read it from its own disk.
     pub found: DiskStamp,
     /// The rollback counter recorded in the catalog.
     pub expected: DiskStamp,
@@ -56,7 +56,7 @@ pub struct Rollback {
 /// Why a node's disk rollback counter could not be checked or written.
 #[derive(Debug, thiserror::Error)]
 pub enum StampError {
-    /// A catalog operation failed.
+    /// Reading or writing the disk rollback counter in the catalog failed.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     /// I/O in the node's folder failed.

@@ -42,10 +42,10 @@ impl Draft {
         Ok(Draft::of(machine.view()))
     }
 
-    /// Reads what `encode` wrote.
+    /// Decodes a catalog snapshot that `encode` wrote.
     ///
     /// # Errors
-    /// Why the bytes are no catalog.
+    /// Why the bytes are not a catalog snapshot.
     pub fn decode(bytes: &[u8]) -> Result<Draft, String> {
         let machine = CatalogMachine::default();
         machine.restore(bytes)?;
@@ -98,7 +98,7 @@ impl Draft {
         self.apply(Txn::new().put(id, record));
     }
 
-    /// Writes a record under an id that is free, and returns that id. None if it is taken.
+    /// Inserts a record into this private copy of the catalog, and returns its id. None if the id is already in use.
     pub fn add<R: Record>(&mut self, id: &str, record: &R) -> Option<String> {
         let is_free = matches!(self.read::<R>(id), Ok(None));
         is_free.then(|| {
@@ -107,7 +107,7 @@ impl Draft {
         })
     }
 
-    /// Removes a record, if it is there.
+    /// Removes a record from this private copy of the catalog, if it exists.
     pub fn discard<R: Record>(&mut self, id: &str) {
         self.apply(Txn::new().discard::<R>(id));
     }

@@ -30,20 +30,20 @@ const GATHER_EVERY: Duration = Duration::from_secs(2);
 /// The retry delay after a node fails to register its capabilities in the catalog.
 const REGISTER_AGAIN: Duration = Duration::from_millis(300);
 
-/// The result of one reconcile pass.
+/// The result of one reconcile pass over a node's copy of a database or cache (a member).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
     /// A reconcile step was executed, so the member is polled again at once.
     Done,
-    /// The member is in its desired state.
+    /// The database or cache copy is in its desired state.
     Steady,
     /// The member is in its desired state, and urgent events wake it. A node with many members polls it less often.
     Idle,
     /// The member runs no process, so it is polled again only after a catalog change.
     Asleep,
-    /// The member's next step waits for something to happen elsewhere.
+    /// The database or cache copy cannot take its next reconcile step until something happens elsewhere.
     Waiting,
-    /// The member is gone from the catalog and from the disk.
+    /// The database or cache copy is gone from the catalog and from the disk, so its reconcile loop ends.
     Gone,
 }
 
@@ -59,8 +59,8 @@ pub trait Driven: Send + 'static {
     /// one.
     fn inputs(&self) -> Vec<String>;
 
-    /// Waits for a local event, other than a catalog change, that calls for a poll. `after_failure`: the last step failed, and is
-    /// retried after its backoff.
+    /// Waits for a local event, other than a catalog change, that should wake this member's reconcile loop. `after_failure` says
+    /// that the last step failed, and is retried after its backoff.
     fn woken(&mut self, after_failure: bool) -> impl Future<Output = ()> + Send;
 
     /// Handles the error of a failed reconcile step, which is then retried.
@@ -129,9 +129,10 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
     member.end().await;
 }
 
-/// Runs a reconcile loop for every member of a node until `stop`, then stops them cleanly. `here` lists the members that are placed
-/// on the node or left something there. `member` builds the state of one, if it can. `table` is the key prefix of the records that
-/// place members.
+/// Runs a reconcile loop for each database or cache copy (member) on this node until `stop`, then stops them cleanly.
+///
+/// `here` lists the members that are placed on the node or left files there. `member` builds the state of one, if it can. `table`
+/// is the catalog key prefix of the records that place members.
 pub async fn drive_all<K, D>(
     view: &View,
     polling: &Polling,
@@ -202,7 +203,7 @@ mod tests {
     use super::*;
     use crate::catalog::Catalog;
 
-    /// A mock member's scripted results, and a log of its calls.
+    /// The scripted results of a mock member's reconcile steps, and a log of the calls that it received.
     #[derive(Clone, Default)]
     struct Script {
         answers: Arc<Mutex<Vec<Result<Progress, String>>>>,

@@ -1,4 +1,4 @@
-//! Where clients reach an endpoint.
+//! The IP address and port at which clients reach a database or cache endpoint.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub struct EndpointAddress {
     /// The endpoint's own IP address; none for the shared `endpoint_address`, which each gateway configures for itself.
     pub host: Option<IpAddr>,
-    /// The port.
+    /// The endpoint's TCP port.
     pub port: u16,
 }
 
@@ -45,7 +45,7 @@ impl fmt::Display for EndpointAddress {
     }
 }
 
-/// The stored form. Older records have only a port number.
+/// The serialized form of an endpoint's address. Older catalog records have only a port number.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum Written {

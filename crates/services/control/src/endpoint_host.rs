@@ -3,12 +3,12 @@
 /// How a gateway chooses the host that it reports for endpoints.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum EndpointHost {
-    /// The endpoint's own name or address.
+    /// The API reports the endpoint's own DNS name or IP address.
     #[default]
     Own,
     /// A fixed host name that resolves to all gateways.
     Fixed(String),
-    /// The host by which the client reached the API. A container has a different one on each of its networks.
+    /// The API reports the host name by which the client reached it. A container has a different one on each of its networks.
     Called,
 }
 

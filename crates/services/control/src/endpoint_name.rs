@@ -29,7 +29,7 @@ pub fn endpoint_name(region: &RegionName, id: &str) -> Option<String> {
     let (kind, resource) = id.split_once(':')?;
     let (kind, label) = match resource.strip_suffix(":reader") {
         Some(cache) => ("elasticache-reader", cache.to_owned()),
-        // A node of a cache, as in `carts/0001/002`.
+        // An id with slashes, as in `carts/0001/002`, names one node of a cache.
         None if resource.contains('/') => ("elasticache-node", resource.replace('/', "-")),
         None => (kind, resource.to_owned()),
     };

@@ -23,7 +23,7 @@ const TRIM_EVERY: Duration = Duration::from_secs(300);
 
 /// A catalog record of an event, with its timestamp.
 pub trait Dated: Record {
-    /// When it happened.
+    /// When the event happened.
     fn at(&self) -> UnixMillis;
 }
 

@@ -98,15 +98,15 @@ impl HealthCheck {
                 // Repeated network isolation alone does not stop this node's engines. The other hosts may be down, and this node's
                 // caches may be the last copies.
                 lease.set_withdrawn(fault.is_some_and(|fault| fault != Fault::IsolatedAgain));
-                // Make the local agents poll quickly, as if every peer had failed: a node that has withdrawn for a fault reaches
-                // none of them.
+                // Make this node's agents poll quickly, as if every peer had failed. A node that has withdrawn from the region
+                // reaches no peer.
                 peers
                     .iter()
                     .for_each(|peer| lease.polling().alert(&peer.node));
                 if let Some(replica) = &replica {
                     replica.allow_elections(fault.is_none());
                 }
-                // Log last, because the log may be on the disk that hangs.
+                // Write the log message last, because the log file may be on the disk that hangs.
                 match fault {
                     Some(fault) => tracing::error!("this node withdraws from its region: {fault}"),
                     None => tracing::info!("this node passes its health check again"),

@@ -1,4 +1,4 @@
-//! Finding the catalog's leader and asking it.
+//! Finds the catalog's Raft leader, and sends it RPCs.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -26,12 +26,12 @@ pub(crate) struct LeaderCalls {
     believed: Mutex<usize>,
 }
 
-/// Whether a request may be retried after it got no reply.
+/// Whether an RPC to the catalog's leader may be retried after it got no reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Repeat {
-    /// The request is idempotent.
+    /// The RPC is idempotent, so it may always be retried.
     Harmless,
-    /// The request may have been executed: retry only if it certainly was not.
+    /// The RPC is not idempotent, so it is retried only if it certainly was not executed.
     Never,
 }
 

@@ -36,7 +36,7 @@ struct Shared {
 }
 
 impl Lease {
-    /// A lease that is not held yet; `keep` gets it and renews it.
+    /// Creates a node's lease, which is not held yet. `keep` acquires and renews it.
     #[must_use]
     pub fn new(config: LeaseConfig) -> Lease {
         Lease {
@@ -57,7 +57,7 @@ impl Lease {
         self.shared.until.subscribe()
     }
 
-    /// The polling rates and failure alerts shared by the agents that act on this lease.
+    /// The polling rates and failure alerts that all agents on this node share.
     #[must_use]
     pub fn polling(&self) -> &Polling {
         &self.shared.polling

@@ -14,7 +14,7 @@ use crate::view::View;
 /// copies to other nodes while it still serves them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leaving {
-    /// When the drain was requested.
+    /// When the node's decommissioning was requested.
     pub since: UnixMillis,
 }
 

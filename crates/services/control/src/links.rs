@@ -1,4 +1,4 @@
-//! Links to other regions, which can be cut and slowed. Must not know what flows over them.
+//! RPC links between regions, which fault injection can cut or slow down. Must not know what flows over them.
 //!
 //! A region calls a linked region with a token that this other region has issued. So neither trusts the other's CA.
 
@@ -42,22 +42,22 @@ impl Record for Link {
 /// Why another region has not answered.
 #[derive(Debug, thiserror::Error)]
 pub enum LinkError {
-    /// The other region was never linked.
+    /// This region has no link to the other region.
     #[error("there is no link to {0}")]
     Missing(RegionName),
     /// The region was declared permanently lost.
     #[error("{0} was unlinked")]
     GivenUp(RegionName),
-    /// The link was cut on purpose.
+    /// The link to the other region was cut on purpose, as an injected fault.
     #[error("the link to {0} is cut")]
     Cut(RegionName),
     /// The other region's nodes do not answer.
     #[error(transparent)]
     Call(#[from] CallError),
-    /// The link's token is unusable.
+    /// The token with which this region authenticates to the other one is unusable.
     #[error(transparent)]
     Token(#[from] IdentityError),
-    /// The record cannot be read.
+    /// The link's catalog record cannot be read.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
 }

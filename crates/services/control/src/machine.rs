@@ -35,7 +35,8 @@ impl CatalogMachine {
         &self.view
     }
 
-    /// The changes after `since`.
+    /// The catalog's changes after the revision `since`, for a watcher. Returns the whole catalog if those changes are no longer
+    /// kept.
     pub(crate) fn changes_since(&self, since: Revision) -> WatchAnswer {
         // Read the revision first, so that later changes are delivered twice rather than missed.
         let revision = self.view.revision();

@@ -18,13 +18,14 @@ pub(crate) const SESSIONS: &str = "session.list";
 /// The beginning of the keys under which a node reports warnings.
 pub(crate) const WARNING: &str = "warning/";
 
-/// The session report key whose value changes with each urgent report, so that the leader wakes its controllers.
+/// A key among the status reports that a node sends with each session renewal. Its value changes with each urgent report, which
+/// makes the catalog's leader wake its controllers.
 pub(crate) const URGENT: &str = "urgent";
 
-/// An answer that only the leader can give.
+/// A voter's reply to a request that only the catalog's leader can answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum FromLeader<T> {
-    /// The leader's answer.
+    /// This voter is the catalog's leader, and this is its answer.
     Answer(T),
     /// This voter is not the catalog's leader. The named voter may be.
     Elsewhere(Option<Voter>),
@@ -64,7 +65,7 @@ pub(crate) struct RenewQuestion {
 /// A session as the leader sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Session {
-    /// The node.
+    /// The node that the session belongs to.
     pub node: NodeId,
     /// Whether the node's lease may still be in force.
     pub alive: bool,

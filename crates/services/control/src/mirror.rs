@@ -81,7 +81,7 @@ impl<R: Record> Mirror<R> {
         Ok(())
     }
 
-    /// Replaces a record in this copy alone, until the next refresh.
+    /// Replaces a record in this cached table only, not in the catalog. The next refresh undoes that.
     pub fn overlay(&mut self, id: &str, record: R) {
         self.seen = None;
         self.set(
@@ -140,7 +140,7 @@ impl<R: Record> Mirror<R> {
             .take_while(move |stored| stored.id.starts_with(prefix))
     }
 
-    /// The records among `changed` that still exist.
+    /// The cached table's records whose keys are in `changed`, and that still exist.
     pub fn among<'a>(&'a self, changed: &'a ChangedKeys) -> impl Iterator<Item = &'a Stored<R>> {
         changed.ids::<R>().filter_map(|id| self.get(id))
     }

@@ -13,11 +13,11 @@ use crate::record::Record;
 pub struct NodeRecord {
     /// The node's RPC address.
     pub address: SocketAddr,
-    /// Whether it votes in the catalog.
+    /// Whether the node is a voter in the catalog's Raft group.
     pub voter: bool,
-    /// When it last started.
+    /// When the node last started.
     pub started_at: UnixMillis,
-    /// The version of its program.
+    /// The version of Quorate that the node runs.
     pub version: String,
     /// Whether the node's engines support a separate replication certificate for each resource.
     #[serde(default)]

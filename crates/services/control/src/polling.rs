@@ -11,7 +11,7 @@ use tokio::time::{Instant, Sleep};
 
 use quorate_base::{NodeId, UnixMillis};
 
-/// A node with more database copies than this counts as crowded, and polls idle ones less often.
+/// A node with more database and cache copies than this counts as crowded, and polls the idle ones less often.
 const FEW_MEMBERS: usize = 8;
 const MANY_MEMBERS: usize = 20;
 /// How long agents poll quickly after another node has failed. Engines notice the loss a little later than their node does.

@@ -1,4 +1,4 @@
-//! Which endpoint has which port of which address: no two have the same.
+//! Allocates IP addresses and ports to endpoints, so that no two endpoints have the same pair.
 //!
 //! Invariant: the transaction that gives an endpoint an address also writes a claim, on condition that none was written since the
 //! endpoints were read. Of two concurrent claims, one must retry.

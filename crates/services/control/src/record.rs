@@ -12,12 +12,12 @@ use quorate_base::Revision;
 
 use crate::error::CatalogError;
 
-/// A kind of record that a service owns.
+/// A type of record that a service stores in the catalog.
 pub trait Record: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {
     /// The table's name, which is the first part of its records' keys, as in `rds/instance`. No id may contain a character below
     /// `/`.
     const TABLE: &'static str;
-    /// The version that this build writes.
+    /// The version of this record type's stored format that this build writes.
     const VERSION: u32;
 
     /// Brings the JSON of an older version to `VERSION`. `None` when there is no way.
@@ -39,7 +39,7 @@ pub struct Stored<R> {
     pub id: String,
     /// The revision that wrote this version of the record. A replacement is conditional on it.
     pub revision: Revision,
-    /// The record.
+    /// The catalog record's decoded value.
     pub record: R,
 }
 

@@ -15,7 +15,7 @@ use crate::view::View;
 ///
 /// A method fails if this build cannot read a record.
 pub trait Recoverable: Sync {
-    /// The kind of its resources, as in `instance`.
+    /// The kind of resource that this service recovers, as in `instance`.
     fn kind(&self) -> &'static str;
 
     /// The service's catalog tables that disaster recovery does not restore: those about hosts and their disks, and events.
@@ -71,14 +71,15 @@ pub trait Recoverable: Sync {
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError>;
 
-    /// Sets every resource up to be restored from its latest backup. Follows `fork`.
+    /// Rewrites the catalog so that each of the service's resources is restored from its latest backup. It is called after `fork`.
     fn restore(
         &self,
         catalog: &mut Draft,
         now: UnixMillis,
     ) -> Result<Vec<RecoveryPlan>, CatalogError>;
 
-    /// Recovers every resource from its copies in the one surviving zone. All other nodes come back empty. Follows `fork`.
+    /// Rewrites the catalog so that each of the service's resources recovers from its copies in the one surviving `zone`. All other
+    /// nodes come back empty. It is called after `fork`.
     fn survive(
         &self,
         catalog: &mut Draft,
@@ -90,16 +91,16 @@ pub trait Recoverable: Sync {
     fn progress(&self, catalog: &Draft, id: &str) -> Result<RestoreProgress, CatalogError>;
 }
 
-/// The objects of the archive that one restore reads.
+/// The archive objects that the restore of one backup reads.
 #[derive(Debug, Clone, Default)]
 pub struct Objects {
-    /// Their names.
+    /// The names of the archive objects.
     pub names: Vec<String>,
     /// A manifest object, which lists further objects.
     pub manifest: Option<String>,
 }
 
-/// One backup in an archive.
+/// One resource's backup in an archive: a snapshot, or a gapless stretch of archived log.
 #[derive(Debug, Clone, Serialize)]
 pub struct Archived {
     /// The backup's name; none for an archived log.
@@ -110,17 +111,17 @@ pub struct Archived {
     pub earliest: UnixMillis,
     /// The latest restorable time.
     pub latest: UnixMillis,
-    /// The catalog id of the backup's record.
+    /// The id of the catalog record that describes the backup.
     pub id: String,
     /// Whether the backup is of an encrypted resource.
     pub encrypted: bool,
-    /// Its objects.
+    /// The archive objects that hold the backup.
     #[serde(skip)]
     pub objects: Objects,
 }
 
 impl Archived {
-    /// A backup of a single point in time.
+    /// Describes a snapshot: a backup that can be restored only to the time `at`.
     #[must_use]
     pub fn snapshot(
         id: &str,
@@ -150,7 +151,7 @@ pub struct RecoveryPlan {
     pub as_of: Option<UnixMillis>,
     /// A description of where the recovered resource's data comes from, and what it may lack.
     pub source: String,
-    /// The archive objects that the resource's restore needs.
+    /// The archive objects that the resource's disaster recovery reads.
     #[serde(skip)]
     pub objects: Objects,
 }
@@ -175,11 +176,11 @@ impl RecoveryPlan {
 pub enum RestoreProgress {
     /// The resource has no node yet, and needs one with this engine.
     Unplaced(String),
-    /// The resource is being restored.
+    /// The resource is still being restored after the disaster.
     UnderWay,
     /// The resource will be copied from another region, once that region is linked again.
     Later,
-    /// The resource is restored and available.
+    /// The resource has been restored after the disaster, and is available.
     Back,
     /// The resource cannot be restored, with the reason if its record has one.
     Failed(Option<String>),
@@ -191,7 +192,7 @@ pub enum RestoreProgress {
 pub struct AwaitedNodes(pub BTreeSet<NodeId>);
 
 impl AwaitedNodes {
-    /// The id of the only record.
+    /// The catalog id of the single `AwaitedNodes` record.
     pub const ID: &'static str = "nodes";
 }
 

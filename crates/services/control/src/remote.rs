@@ -23,7 +23,8 @@ use crate::view::View;
 
 /// Pause after a voter did not answer a watch.
 const WATCH_PAUSE: Duration = Duration::from_millis(200);
-/// The first pauses are shorter, because voters often start together with this process.
+/// The pauses after the first unanswered catalog watches. They are shorter than `WATCH_PAUSE`, because voters often start together
+/// with this process.
 const FIRST_PAUSES: [Duration; 40] = [Duration::from_millis(25); 40];
 
 /// A catalog backend that uses RPCs to the voters.
@@ -34,7 +35,8 @@ pub struct Remote {
 }
 
 impl Remote {
-    /// Starts to follow the catalog of these voters. Must run within a tokio runtime.
+    /// Creates a catalog client that watches these voters, and keeps a local copy of their catalog. Must run within a tokio
+    /// runtime.
     #[must_use]
     pub fn follow(voters: Vec<Voter>, caller: Arc<Caller>) -> Arc<Remote> {
         let view = View::default();

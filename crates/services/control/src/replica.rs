@@ -42,7 +42,7 @@ impl UrgentState {
     }
 }
 
-/// The catalog in one voter.
+/// One Raft voter's replica of the catalog.
 pub struct Replica {
     own: NodeId,
     group: Group,

@@ -41,13 +41,13 @@ impl Roster {
         })
     }
 
-    /// Every node, and whether it may still act on its lease.
+    /// Lists the region's nodes, each with whether its lease may still be valid.
     pub fn nodes(&self) -> impl Iterator<Item = (&NodeId, bool)> {
         let sessions = self.sessions.values();
         sessions.map(|session| (&session.node, session.alive))
     }
 
-    /// Whether the node may still act on its lease.
+    /// Whether the node's lease with the catalog's leader may still be valid.
     #[must_use]
     pub fn is_alive(&self, node: &NodeId) -> bool {
         self.sessions.get(node).is_some_and(|session| session.alive)

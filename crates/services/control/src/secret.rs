@@ -7,7 +7,7 @@ use crate::{Catalog, CatalogError, Record, Txn, retry};
 /// A secret that is made once and never changes. Id in the catalog: its purpose.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct RegionSecret {
-    /// The secret.
+    /// The value of the secret that the region's nodes share.
     pub text: String,
 }
 
@@ -17,10 +17,10 @@ impl Record for RegionSecret {
 }
 
 impl RegionSecret {
-    /// The secret for a purpose. If the region has none yet, `fresh` becomes it.
+    /// Returns the region's shared secret for `purpose`. If the region has none yet, stores `fresh` as that secret.
     ///
     /// # Errors
-    /// The catalog's errors. A secret that is in the view needs no quorum.
+    /// The catalog's errors. A secret that is already in the local catalog view needs no quorum.
     pub async fn agree(
         catalog: &Catalog,
         purpose: &str,

@@ -21,7 +21,7 @@ use crate::messages::{Observations, Session, URGENT};
 /// silence.
 const OWN_PAUSE_MAX: Duration = Duration::from_millis(400);
 
-/// The sessions of one term of one leader.
+/// The nodes' sessions, as the catalog's leader tracks them during one Raft term.
 #[derive(Debug)]
 pub struct SessionTable {
     lease: LeaseConfig,
@@ -93,12 +93,12 @@ impl SessionTable {
         ended.filter(|at| renewed.is_none_or(|(renewed, _)| *renewed < *at + ON_ITS_WAY))
     }
 
-    /// A value that changes with each urgent report of a node.
+    /// A marker in a node's reports that changes whenever the node has something urgent to report.
     pub(crate) fn urgent_mark(&self, node: &NodeId) -> Option<bytes::Bytes> {
         self.renewed.get(node)?.1.get(URGENT).cloned()
     }
 
-    /// When the session of a node that stays silent is over.
+    /// When a node's session expires if the node does not renew it again.
     #[must_use]
     pub fn ends_at(&self, node: &NodeId) -> Instant {
         let counts_from = self

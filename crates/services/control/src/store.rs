@@ -97,7 +97,7 @@ pub enum Outcome {
 /// One changed key, as watches carry it; `None` is a removal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// `table/id`.
+    /// The catalog key that changed, in the form `table/id`.
     pub key: String,
     /// The entry after the change.
     pub entry: Option<Entry>,
@@ -142,7 +142,7 @@ impl Store {
             .map(|(key, entry)| (key.as_str(), entry))
     }
 
-    /// Applies the transaction that the log holds at `revision`. Returns its outcome and the keys that it changed.
+    /// Applies the catalog transaction at the Raft log index `revision`. Returns its outcome and the keys that it changed.
     pub fn apply(&mut self, revision: Revision, txn: &Txn) -> (Outcome, Vec<Change>) {
         assert!(
             revision > self.revision,
@@ -184,7 +184,7 @@ impl Store {
         self.advance(revision);
     }
 
-    /// Removes the entries whose keys `keeps` refuses.
+    /// Removes every catalog entry for whose key `keeps` returns false.
     pub(crate) fn retain(&mut self, keeps: impl Fn(&str) -> bool) {
         self.entries.retain(|key, _| keeps(key));
     }

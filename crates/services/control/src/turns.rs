@@ -116,7 +116,7 @@ impl Turn {
         is_free
     }
 
-    /// Waits until the work may begin.
+    /// Waits until the node's heavy-work queue grants this ticket.
     pub async fn granted(&self) {
         loop {
             let released = self.turns.0.released.notified();

@@ -10,16 +10,16 @@ use crate::record::{Record, Stored, encode, key_of};
 /// A condition that must hold for a transaction to commit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Condition {
-    /// The key is not there.
+    /// The catalog must not have this key.
     Absent(String),
     /// The key was last written at this revision.
     At(String, Revision),
 }
 
-/// One write.
+/// One write of a catalog transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Write {
-    /// Sets the key.
+    /// Sets this catalog key to this value.
     Put(String, Bytes),
     /// Removes the key; no error when it is not there.
     Remove(String),
@@ -34,12 +34,12 @@ pub struct Txn {
 }
 
 impl Txn {
-    /// A transaction that does nothing yet.
+    /// Creates an empty catalog transaction.
     pub fn new() -> Txn {
         Txn::default()
     }
 
-    /// Whether it writes nothing.
+    /// Whether the catalog transaction has no writes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.writes.is_empty()

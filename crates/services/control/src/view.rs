@@ -237,7 +237,7 @@ impl View {
         });
     }
 
-    /// Reads the store in place.
+    /// Calls `read` on the catalog view's store, without copying it.
     pub(crate) fn with<T>(&self, read: impl FnOnce(&Store) -> T) -> T {
         self.with_log(|store, _| read(store))
     }

@@ -297,7 +297,7 @@ async fn a_voter_that_lost_its_disk_does_not_vote_with_one_that_was_away() {
     world.lose_disk(1).await;
     world.start_voter(0).await;
     world.start_voter(1).await;
-    // Neither of these two voters has the write that b and c acknowledged, so they must not form a quorum.
+    // Neither of these two voters has the write that the voters of zones b and c once acknowledged. So they must not form a quorum.
     let early = world.catalog(0).commit(kept("early")).await;
     assert!(
         matches!(early, Err(CatalogError::Unavailable(_))),

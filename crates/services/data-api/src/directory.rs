@@ -11,27 +11,27 @@ use quorate_wire::service::Call;
 
 use crate::refusal::Refusal;
 
-/// The protocol and the SQL of a cluster.
+/// The wire protocol and SQL dialect with which the Data API talks to a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dialect {
-    /// PostgreSQL.
+    /// PostgreSQL's protocol and SQL.
     Postgres,
-    /// MySQL and MariaDB.
+    /// The protocol and SQL of MySQL and MariaDB.
     Mysql,
 }
 
 /// The connection details of a cluster's writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Writer {
-    /// The cluster's endpoint.
+    /// The address of the cluster's writer endpoint.
     pub address: SocketAddr,
-    /// Its protocol.
+    /// The cluster's wire protocol and SQL dialect.
     pub dialect: Dialect,
     /// The authority that has signed the engine's certificate, as PEM.
     pub authority: Arc<str>,
 }
 
-/// Finds clusters and secrets in the region of a call.
+/// The Data API's lookups of clusters and secrets, in the region of each call.
 #[async_trait]
 pub trait Directory: Send + Sync {
     /// Whether these lookups serve the console's query page. That page reaches every SQL database, and can log in without a secret.

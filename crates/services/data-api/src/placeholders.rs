@@ -6,13 +6,13 @@ use crate::directory::Dialect;
 use crate::refusal::Refusal;
 use crate::request::Parameter;
 
-/// A statement in the engine's form.
+/// A Data API statement whose named parameters (`:name`) are rewritten into the engine's own placeholders.
 #[derive(Default)]
 pub(crate) struct Statement {
     pub(crate) text: String,
-    /// The parameters' names, by position.
+    /// The names of the statement's parameters, in the order of the engine's placeholders.
     names: Vec<String>,
-    /// Whether anything follows a semicolon.
+    /// Whether the SQL text continues after a semicolon.
     pub(crate) goes_on: bool,
     /// Whether the statement has a top-level RETURNING clause. A `RETURNING` in parentheses belongs to another statement.
     pub(crate) is_returning: bool,

@@ -43,7 +43,7 @@ pub(crate) struct Column {
     pub(crate) is_array: bool,
 }
 
-/// A value. Its column says which kind of field it becomes.
+/// One value in the result of a Data API statement. Its column's type decides which field of the response carries it.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Cell {
     Null,
@@ -164,7 +164,7 @@ impl Records {
         json!({ "generatedFields": ids.collect::<Value>() })
     }
 
-    /// The answer of `ExecuteStatement`.
+    /// Formats the statement's result as the JSON body of an `ExecuteStatement` response.
     pub(crate) fn answer(&self, request: &Request) -> Result<String, Refusal> {
         let numbers = request.result_set_options;
         let updated = self.updated;

@@ -4,32 +4,32 @@ use http::StatusCode;
 
 use quorate_wire::error::FrontDoorError;
 
-/// Why a call has failed.
+/// The error of a Data API call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Refusal {
-    /// The request cannot be read.
+    /// The Data API request is malformed.
     BadRequest(String),
-    /// The request asks for something that the API does not do.
+    /// The request asks for something that the Data API does not support.
     Invalid(String),
-    /// The cluster with this ARN does not exist, or has the API switched off.
+    /// The cluster with this ARN does not exist, or has the Data API disabled.
     NotEnabled(String),
     /// The cluster has no DB instance.
     NoInstance,
     /// The statement did not reach the writer, so SDKs may retry it.
     Unavailable(String),
-    /// The secret cannot be read.
+    /// The Secrets Manager secret with the database login cannot be read.
     NoSecret(String),
     /// The secret does not contain a database login.
     InvalidSecret,
     /// No transaction has this id.
     NoTransaction(String),
-    /// The engine has refused the statement.
+    /// The database returned an error for the SQL statement.
     Database(String),
-    /// The statement has failed, and its transaction is over.
+    /// The SQL statement has failed, and its transaction has ended.
     Ended(String),
     /// The statement took too long.
     Timeout,
-    /// The result is too large, or has a type that the API lacks.
+    /// The statement's result is too large, or has a type that the Data API does not support.
     Unsupported(String),
 }
 

@@ -1,4 +1,4 @@
-//! Request parameters.
+//! Parses the request parameters of the Data API.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -10,7 +10,7 @@ use crate::refusal::Refusal;
 const BYTES_MAX: usize = 4 << 20;
 const SQL_CHARS_MAX: usize = 65_536;
 
-/// The request parameters of all five operations.
+/// The union of the request parameters of the Data API's five operations.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Request {

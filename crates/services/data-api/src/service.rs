@@ -1,4 +1,4 @@
-//! The five operations.
+//! The handlers of the RDS Data API's five operations.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -123,7 +123,7 @@ fn credentials(secret: &str) -> Option<(String, String)> {
     text("username").zip(text("password"))
 }
 
-/// Runs the operation, and then keeps or ends its session.
+/// Runs a Data API operation on a database session, and then keeps the session for later calls or closes it.
 async fn carry_out(
     sessions: Arc<Sessions>,
     mut held: Held,
@@ -264,7 +264,8 @@ mod tests {
     use super::*;
     use crate::sessions::tests::scripted;
 
-    /// Runs an operation on a mock session. Returns the commands that it got, and whether the transaction is still open.
+    /// Runs a Data API operation on a mock database session. Returns the commands that the session received, and whether its
+    /// transaction is still open.
     async fn outcome(operation: Operation, body: Value) -> (Vec<String>, bool) {
         let (sessions, held, transcript) = scripted();
         let request = || serde_json::from_value::<Request>(body.clone()).unwrap();

@@ -31,9 +31,9 @@ pub(crate) enum Step {
     /// Commits the transaction, and fails if it was rolled back instead.
     Commit,
     Rollback,
-    /// Checks that the writer still answers.
+    /// Checks that the session's connection to the cluster's writer still works.
     Ping,
-    /// Forgets all that a client has left in the session.
+    /// Discards all state that a client has left in the database session.
     Reset,
 }
 

@@ -87,7 +87,7 @@ impl Sessions {
         self.state.lock().expect("no holder panics")
     }
 
-    /// Drops expired sessions. An engine rolls back the transaction of a session that is dropped.
+    /// Closes the Data API's expired database sessions. The database rolls back a closed session's open transaction.
     fn sweep(&self) {
         let mut state = self.state();
         state.idle.retain(|held| held.used.elapsed() < IDLE_KEPT);

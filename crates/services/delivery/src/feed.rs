@@ -108,7 +108,7 @@ impl<'a> Feed<'a> {
         }
     }
 
-    /// Feeds the stream into the sink forever.
+    /// Delivers the DynamoDB stream's records to the sink, and stores checkpoints of the progress. Never returns.
     pub(crate) async fn run(&self, sink: &impl Sink) {
         tokio::join!(
             self.store_checkpoints(self.state.subscribe()),

@@ -1,4 +1,4 @@
-//! The sink of a table's Kinesis destination.
+//! Delivers a DynamoDB table's changes to its Kinesis streaming destination.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::feed::{Feed, Sink, backoff, key_hash};
 pub struct KinesisDestination {
     /// The source stream, as `table/NAME/stream/LABEL`.
     pub source: String,
-    /// The Kinesis data stream.
+    /// The ARN of the Kinesis data stream that receives the table's changes.
     pub arn: String,
     /// Whether record timestamps are in microseconds rather than milliseconds.
     pub has_microseconds: bool,

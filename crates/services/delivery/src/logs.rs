@@ -18,7 +18,7 @@ use crate::feed::backoff;
 use crate::model::METRICS;
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
-/// The batch limits, within those of both CloudWatch Logs and Firehose.
+/// The limits on one batch of exported log entries. They are within those of both CloudWatch Logs and Firehose.
 const BATCH_ENTRIES_MAX: usize = 500;
 const BATCH_BYTES_MAX: usize = 1_000_000;
 const ENTRY_BYTES_MAX: usize = 250_000;
@@ -61,7 +61,7 @@ pub trait LogSource: Send + Sync + 'static {
     /// Lists all exported logs.
     fn exports(&self, view: &View) -> Result<Vec<LogExport<Self::Log>>, CatalogError>;
 
-    /// Reads a log's next entries. An error is a readable message.
+    /// Reads an exported log's entries that follow the position `after`. An error is a human-readable message.
     fn read(
         &self,
         log: &Self::Log,
@@ -69,7 +69,7 @@ pub trait LogSource: Send + Sync + 'static {
     ) -> impl Future<Output = Result<LogEntries, String>> + Send;
 }
 
-/// How far a log has been exported. Id in the catalog: the export's.
+/// The position up to which a database's or cache's log has been exported. Its id in the catalog is that of the log export.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Cursor {
     after: (u64, u64),

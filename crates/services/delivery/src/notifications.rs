@@ -23,13 +23,13 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// since.
 const LOOK_BACK_MS: u64 = 30_000;
 
-/// An active subscription.
+/// An active event subscription, whose events are published to an SNS topic.
 pub struct Subscription {
     /// The event subscription's id, unique in the region.
     pub id: String,
     /// An SNS topic's ARN.
     pub topic: String,
-    /// Events from before this time are not published.
+    /// The time from which the subscription's events are published. Earlier events are skipped.
     pub since: UnixMillis,
 }
 
@@ -53,8 +53,8 @@ pub trait Publisher: Send + Sync + 'static {
     /// The active subscriptions.
     fn subscriptions(&self, view: &View) -> Result<Vec<Subscription>, CatalogError>;
 
-    /// The messages of the first transaction after the revision `after` that has events for this subscription, from `since` on. The
-    /// subscription may have ended.
+    /// Finds the first catalog transaction after the revision `after` that has events for the subscription `id`, and returns their
+    /// SNS messages. Events before `since` are skipped. The subscription may already have ended.
     fn next(
         &self,
         view: &View,
@@ -127,7 +127,8 @@ impl<P: Publisher> Sender<P> {
         [self.publisher.inputs(), vec![key_of::<Cursor>("")]].concat()
     }
 
-    /// The topics by subscription id, including those of cursors whose subscriptions are gone.
+    /// The SNS topics that this gateway can publish to, by event subscription id. A deleted subscription is included while its
+    /// delivery cursor exists.
     fn topics(&self) -> Result<BTreeMap<String, String>, CatalogError> {
         let view = self.catalog.view();
         let mut topics = BTreeMap::from_iter(

@@ -14,7 +14,7 @@ use crate::model::{Checkpoint, Mapping};
 
 /// The service's handle on one region.
 pub struct DeliveryRegion {
-    /// Its catalog.
+    /// The region's catalog.
     pub catalog: Catalog,
     /// The client for the region's AWS APIs.
     pub client: Client,

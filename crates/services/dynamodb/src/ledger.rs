@@ -48,7 +48,7 @@ pub(crate) const TOKEN_KEPT_S: u64 = 600;
 /// A `ClientRequestToken`, with the digests of its request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RequestToken {
-    /// The token.
+    /// The `ClientRequestToken`, as the client sent it.
     pub(crate) token: String,
     /// The digest of the request's bytes, which is all that older gateways compare.
     pub(crate) bytes: String,

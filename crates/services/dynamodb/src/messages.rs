@@ -41,14 +41,14 @@ pub(crate) enum Freshness {
     Eventual,
 }
 
-/// An RPC request to a replica.
+/// An RPC request from a gateway or node to a partition's replica: the partition's number, and the operation.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Question {
     pub(crate) partition: PartitionNumber,
     pub(crate) op: Op,
 }
 
-/// A request to a replica.
+/// An operation that a replica of a DynamoDB partition is asked to perform.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Op {
     /// Reads one item.
@@ -57,7 +57,7 @@ pub(crate) enum Op {
         projection: Option<Projection>,
         freshness: Freshness,
     },
-    /// A page of one item collection.
+    /// Runs one page of a `Query` on an item collection.
     Query {
         plan: QueryPlan,
         freshness: Freshness,
@@ -83,8 +83,8 @@ pub(crate) enum Op {
         wanted: Decision,
         begun_ms: u64,
     },
-    /// A base table partition's updates for a GSI partition. `fences` lists the sender's ids from before a split, whose delayed
-    /// updates are refused from then on.
+    /// Delivers a base table partition's queued updates to a GSI partition. `fences` lists the ids that the sender had before its
+    /// splits. The GSI partition refuses delayed updates under those ids from then on.
     Index {
         fences: Vec<SourceId>,
         source: SourceId,
@@ -98,7 +98,7 @@ pub(crate) enum Op {
         side: Side,
         draw: Draw,
     },
-    /// At the leader: wait until the GSIs have caught up, with a timeout.
+    /// Asks the partition's leader to wait, with a timeout, until its queued updates have reached the GSIs.
     Feed,
     /// At the leader: a change capture request from a stream or a backup.
     Changes(ChangeOp),
@@ -106,7 +106,7 @@ pub(crate) enum Op {
     Load(Vec<WriteOp>),
     /// A global table replication request from another region, for the partition's leader.
     Peer(MemberId, Box<Ask>),
-    /// At the leader that owns this hash position: report the cross-region replication progress.
+    /// Asks the leader of the partition that owns this hash position for its cross-region replication progress.
     Standing(u64, ProgressRequest),
     /// Asks the leader for a new GSI's rows, derived from a page of items that starts at this storage key. Only for nodes that
     /// support bulk loads.
@@ -128,8 +128,8 @@ pub(crate) enum Decision {
 /// A request to a partition's change log, on behalf of a stream or a backup.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum ChangeOp {
-    /// Updates the partition's list of streams and backups, and reports its hash range and change log metadata. See
-    /// `PartitionCalls::extents`.
+    /// Updates the list of streams and backups that consume the partition's change log. The reply has the partition's hash range
+    /// and the log's extent. See `PartitionCalls::extents`.
     Extent {
         position: u64,
         taps: Taps,
@@ -139,9 +139,9 @@ pub(crate) enum ChangeOp {
     Shard(ShardRead),
     /// Reads the first page of changes in this range of the change log.
     Page(Range<Sequence>),
-    /// This stream or backup no longer needs the changes before this sequence number.
+    /// Lets the partition trim its change log: this stream or backup no longer needs the changes before this sequence number.
     Release(TapId, Sequence),
-    /// Reads a page of items, starting at this storage key.
+    /// Reads one page of the partition's items, as for a base backup, starting at this storage key.
     Copy(Vec<u8>),
 }
 
@@ -183,7 +183,7 @@ pub(crate) enum Loaded {
     Again(String),
 }
 
-/// A replica's answer.
+/// A partition replica's reply to an operation.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Answer {
     /// The item with only the projected attributes, and the size of the full item.
@@ -198,8 +198,8 @@ pub(crate) enum Answer {
     Wrote(Box<WriteAnswer>),
     /// The write was refused.
     NotWritten(NotWritten),
-    /// The partition has checked and locked its writes. Holds each write's result, and the lowest commit timestamp that the
-    /// partition allows.
+    /// The partition has checked a transaction's writes, and locked their items. Holds each write's result, and the lowest commit
+    /// timestamp that the partition allows.
     Prepared(Vec<WriteAnswer>, u64),
     /// The prepare failed: each write's error, if it has one.
     NotPrepared(Vec<Option<NotWritten>>),
@@ -209,9 +209,10 @@ pub(crate) enum Answer {
     Done,
     /// The replica's progress and size.
     Measured(Measured),
-    /// The capacity units granted, or the time to wait for some.
+    /// The token bucket's reply: the capacity units that it granted, or how long to wait for some.
     Drawn(Drawn),
-    /// The transaction's decision is applied up to this hash position. A split may have given the rest to another partition.
+    /// The partition has applied the transaction's commit or abort to its items, up to this hash position. After a split, items at
+    /// later positions belong to another partition.
     Finished(u64),
     Extent(Box<Extent>),
     Shard(ShardPage),
@@ -293,13 +294,14 @@ pub(crate) struct Counted {
 /// Why a replica did not complete a request. Only after `Unknown` may it have been executed.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Refusal {
-    /// Another replica leads; the node is a hint.
+    /// This replica is not the partition's leader. Holds the node of the probable leader, if known.
     NotLeader(Option<NodeId>),
-    /// The key is outside this partition's hash range, as after a split, or the replica is not on this node.
+    /// The request belongs elsewhere: its key is outside this partition's hash range, as after a split, or this node has no replica
+    /// of the partition.
     Elsewhere,
     /// AWS's `ValidationException`, with its message.
     Invalid(String),
-    /// Not done: no quorum, or the partition is still being brought up.
+    /// The request was not executed, because the partition has no quorum or is still starting.
     Unavailable(String),
     /// It is unknown whether the request was executed.
     Unknown(String),
@@ -324,7 +326,7 @@ pub(crate) struct Limit {
 /// A gateway's request to a token bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Draw {
-    /// The limit as the gateway's view of the catalog has it.
+    /// The throughput limit of the table or GSI, according to the gateway's view of the catalog.
     pub(crate) limit: Limit,
     /// Thousandths of capacity units that the gateway used beyond its last grant.
     pub(crate) owed: u64,

@@ -1,4 +1,4 @@
-//! Disaster recovery of tables.
+//! Disaster recovery of DynamoDB tables.
 
 use std::collections::BTreeSet;
 

@@ -39,7 +39,7 @@ pub struct TableSurvey {
     pub status: &'static str,
     /// AWS's `BillingMode`.
     pub billing: &'static str,
-    /// The table's item count, summed over the partitions that replied.
+    /// The table's item count, summed over those partitions whose replicas answered the status request.
     pub items: u64,
     /// The items' size in bytes, by DynamoDB's rules.
     pub bytes: u64,
@@ -58,7 +58,7 @@ pub struct PartitionSurvey {
     pub partition: String,
     /// The GSI that the partition belongs to; none for the base table.
     pub index: Option<String>,
-    /// `creating`, `serving` or `splitting`.
+    /// The partition's state: `creating`, `serving` or `splitting`.
     pub state: &'static str,
     /// The partition's first hash position, as sixteen hexadecimal digits.
     pub first: String,
@@ -76,7 +76,7 @@ pub struct PartitionSurvey {
     pub reads_per_s: u64,
     /// Recent write units per second at the partition's leader.
     pub writes_per_s: u64,
-    /// Its replicas.
+    /// The status of each of the partition's replicas.
     pub replicas: Vec<ReplicaSurvey>,
     /// The nodes that do not report their replica. The partition is degraded if there are any.
     pub missing: Vec<NodeId>,

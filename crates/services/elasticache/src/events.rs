@@ -1,4 +1,4 @@
-//! Writing events.
+//! Adds ElastiCache events to catalog transactions.
 
 use quorate_base::UnixMillis;
 use quorate_control::{Txn, event_id};
@@ -13,7 +13,7 @@ pub fn add_event(txn: Txn, at: UnixMillis, id: &str, cache: &Cache, message: &st
     add_event_of(txn, at, id, (cache.kind, &cache.settings), message)
 }
 
-/// The name under which the API shows a member: a cache cluster, or a node of one.
+/// The name under which the API shows a cache's member: a cache cluster's id, or a Memcached cluster's id with a node number.
 pub(crate) fn member_name(
     id: &str,
     cache: &Cache,
@@ -30,7 +30,7 @@ pub(crate) fn member_name(
     }
 }
 
-/// AWS's event message for a failover.
+/// AWS's event message for a shard's completed failover from the member `old` to `new`.
 pub(crate) fn failover(
     id: &str,
     cache: &Cache,

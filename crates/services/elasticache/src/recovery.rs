@@ -1,4 +1,4 @@
-//! Caches after a disaster.
+//! Disaster recovery of ElastiCache caches.
 
 use std::collections::BTreeSet;
 

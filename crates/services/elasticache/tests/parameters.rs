@@ -64,7 +64,7 @@ impl Memcached {
         command.args(["-l", "127.0.0.1", "-U", "0", "-u", "nobody", "-p"]);
         command.arg(at.port().to_string());
         for directive in self.directives(set) {
-            // Lower the connection limit to fit the test's file descriptor limit.
+            // Lower Memcached's connection limit (`-c`) to fit the test's file descriptor limit.
             let value = if directive.name == "-c" {
                 "100"
             } else {

@@ -112,7 +112,7 @@ pub(crate) struct Resolved {
     pub(crate) kind: Kind,
     pub(crate) id: String,
     pub(crate) arn: String,
-    /// For a cache replication group: the zone that loses power.
+    /// If the resource is a cache replication group: the Availability Zone in which its nodes lose power.
     pub(crate) zone: Option<ZoneName>,
     /// For a global table: its other regions.
     pub(crate) regions: Vec<RegionName>,

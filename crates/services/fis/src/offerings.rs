@@ -1,4 +1,4 @@
-//! The actions and resource types that are offered, as AWS's "FIS actions reference" names them.
+//! The FIS actions and resource types that Quorate supports, under their names in AWS's "FIS actions reference".
 
 use crate::world::Kind;
 

@@ -1,4 +1,4 @@
-//! One region as experiments reach it.
+//! The interfaces through which FIS experiments reach one region.
 
 use std::sync::Arc;
 
@@ -9,13 +9,13 @@ use quorate_wire::service::Service;
 
 use crate::world::World;
 
-/// The service's dependencies in one region.
+/// The FIS service's dependencies in one region.
 pub struct FisRegion {
-    /// Its name.
+    /// The region's name.
     pub name: RegionName,
-    /// Its zones, in the order of their letters.
+    /// The region's zones, in the order of their letters.
     pub zones: Vec<ZoneName>,
-    /// Its catalog.
+    /// The region's catalog.
     pub catalog: Catalog,
     /// The APIs through which FIS experiments find resources and reboot them: RDS, ElastiCache and DynamoDB.
     pub apis: Vec<Arc<dyn Service>>,
@@ -24,7 +24,7 @@ pub struct FisRegion {
 }
 
 impl FisRegion {
-    /// The region that a call was signed for.
+    /// Finds the region `name`, for which an FIS call was signed. Fails if this gateway does not serve it.
     pub(crate) fn among<'a>(
         regions: &'a [Arc<FisRegion>],
         name: &RegionName,

@@ -16,12 +16,13 @@ pub(crate) struct Finding {
     pub(crate) has_failed_over: bool,
     /// How long the resource accepted no writes; none if that cannot be observed.
     pub(crate) without_writes_ms: Option<u64>,
-    /// From the end of the fault until all copies were back.
+    /// The time from the end of the fault until all of the resource's replicas were healthy again.
     pub(crate) recovery_ms: Option<u64>,
     pub(crate) text: String,
 }
 
-/// The polls of one resource, from the start of its fault. Times are milliseconds from that start.
+/// The observations of one resource during an FIS action, accumulated over its polls. Times are milliseconds from the start of the
+/// fault.
 #[derive(Debug)]
 pub(crate) struct Watch {
     before: Observation,

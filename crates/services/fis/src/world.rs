@@ -34,11 +34,11 @@ pub enum Kind {
 /// A fault that lasts until it is undone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
-    /// The cache nodes of one replication group lose power in one zone.
+    /// A simulated power outage: the cache nodes that one replication group has in one zone go down.
     Power {
-        /// The group's id.
+        /// The id of the replication group.
         group: String,
-        /// The zone.
+        /// The Availability Zone that loses power.
         zone: ZoneName,
     },
     /// The region neither sends to these regions nor receives from them.
@@ -50,7 +50,7 @@ pub enum Fault {
 pub struct Hold {
     /// The alphanumeric id of this claim on a fault, unique across all regions.
     pub id: String,
-    /// The fault.
+    /// The injected fault that the FIS action keeps in force.
     pub fault: Fault,
     /// How long the injected fault is meant to last.
     pub duration: Duration,

@@ -16,8 +16,8 @@ use quorate_engines::fscrypt::{
 };
 use quorate_engines::{EngineError, make_open_dir};
 
-/// The subject prefix of nodes' warnings about unencrypted folders. A marker file of this name records that the event about the
-/// folder was emitted.
+/// The prefix of the subjects under which a node warns of unencrypted folders. It is also the name of a marker file, which records
+/// that the resource's event about its unencrypted folder was emitted.
 pub const UNENCRYPTED: &str = "unsealed";
 /// Advice on how to get a file system that supports encryption.
 pub const REMEDY: &str = "Keep the data folder on ext4 or F2FS with encryption turned on, as by `tune2fs -O encrypt DEVICE`.";
@@ -48,7 +48,7 @@ pub struct EncryptedFolder {
 }
 
 impl EncryptedFolder {
-    /// The encryption state of the folder `NODE/KIND/NAME`. Touches nothing.
+    /// Creates the handle for encrypting the folder `folder`, whose path ends in `NODE/KIND/NAME`. Does no I/O.
     #[must_use]
     pub fn new(catalog: &Catalog, lease: &Lease, node: &NodeId, folder: &Path) -> EncryptedFolder {
         let part = |up| {
@@ -84,7 +84,8 @@ impl EncryptedFolder {
         Ok(is_locked)
     }
 
-    /// Gets the key, so that [`EncryptedFolder::make`] encrypts from now on.
+    /// Derives the folder's encryption key from the region's secret in the catalog. [`EncryptedFolder::make`] encrypts the folder
+    /// only after this call.
     ///
     /// # Errors
     /// The catalog's errors.
@@ -110,8 +111,8 @@ impl EncryptedFolder {
         encrypted.map(drop).map_err(self.failed())
     }
 
-    /// Call it at each poll of an encrypted resource: gets the key, and reports a folder that is not encrypted. `event` turns a
-    /// sentence into the resource's event.
+    /// Fetches the folder's encryption key, and reports the folder if it is not encrypted. Call it at each poll of an encrypted
+    /// resource. `event` builds the transaction that emits the resource's event with a given message.
     ///
     /// # Errors
     /// Errors of the catalog and of the file system.
@@ -222,7 +223,7 @@ mod tests {
         for folder in ["data/instances/db-FAKE", "moved/here/instances/db-FAKE"] {
             let mut encrypt = EncryptedFolder::new(&catalog, &lease, &node, Path::new(folder));
             at_once(encrypt.fetch_key());
-            // HMAC-SHA-512 of `us-east-1a-1/instances/db-FAKE`.
+            // The expected key is the HMAC-SHA-512 of the folder's name, `us-east-1a-1/instances/db-FAKE`.
             assert_eq!(
                 hex::encode(encrypt.key.take().unwrap()),
                 "77179718185673367c05b8a90afaa0ec97016c6b3187302cddb819a6aa6b2b06\

@@ -34,7 +34,7 @@ pub(crate) fn named(name: String, document: &str) -> Named {
 }
 
 impl Account {
-    /// All entities, AWS's policies included.
+    /// All of the account's IAM users, groups, roles and policies, and the AWS managed policies.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Entity> {
         self.entities
             .values()

@@ -148,7 +148,7 @@ const POLICIES: &[(&str, &[&[&str]])] = &[
     ("/service-role/AWSLambdaVPCAccessExecutionRole", &[LOGS]),
 ];
 
-/// The part of a policy that a list of actions cannot express.
+/// The extra statement of the AWS managed policy `name`, for permissions that its plain list of actions cannot express.
 fn further_statement(name: &str) -> Option<serde_json::Value> {
     Some(match name {
         "PowerUserAccess" => json!({

@@ -15,9 +15,9 @@ use quorate_control::Record;
 pub struct AccessKeyRecord {
     /// The secret access key, as it is: signatures are computed from it.
     pub secret: String,
-    /// Whose key it is.
+    /// The AWS account that owns the access key.
     pub account: AccountId,
-    /// When it was made.
+    /// When the access key was created.
     pub created_at: UnixMillis,
 }
 
@@ -26,7 +26,8 @@ impl Record for AccessKeyRecord {
     const VERSION: u32 = 1;
 }
 
-/// An entity, or its deletion tombstone. Id in the catalog: [`Kind::key`]. Between regions the later timestamp wins.
+/// The catalog record of an IAM user, group, role or policy, or a tombstone for a deleted one. Its id is [`Kind::key`]. If regions'
+/// copies conflict, the later timestamp wins.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Entry {
     /// The time of the change, and a random number that breaks ties.
@@ -39,7 +40,8 @@ impl Record for Entry {
     const VERSION: u32 = 1;
 }
 
-/// Every change of entities rewrites this one record, so that two changes in a region never overlap.
+/// A catalog record that serializes a region's IAM changes. Every change of an IAM entity rewrites it, so two concurrent changes
+/// conflict.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Turn(pub(crate) u32);
 
@@ -92,7 +94,7 @@ impl Kind {
         }
     }
 
-    /// The catalog id of an entity. Names are case-insensitive.
+    /// The catalog id of the IAM entity of this kind and name. Names are case-insensitive.
     pub(crate) fn key(self, name: &str) -> String {
         format!("{}/{}", self.words().in_arn, name.to_ascii_lowercase())
     }
@@ -113,7 +115,7 @@ pub(crate) struct Entity {
     pub(crate) tags: BTreeMap<String, String>,
     /// The inline policy documents, by name.
     pub(crate) inline: BTreeMap<String, String>,
-    /// ARNs of managed policies.
+    /// The ARNs of the managed policies that are attached to this IAM entity.
     pub(crate) attached: BTreeSet<String>,
     pub(crate) boundary: Option<String>,
     /// The secret that signs this entity's session tokens. No client ever sees it.

@@ -1,4 +1,4 @@
-//! Temporary keys. Nothing is stored: the token carries the session, and its issuer's secret signs it.
+//! STS's temporary access keys. Nothing is stored: the session token carries the session, and is signed with its issuer's secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,7 @@ pub(crate) const TOKEN_BYTES_MAX: usize = 6_144;
 #[serde(deny_unknown_fields)]
 pub(crate) struct Session {
     pub(crate) key: String,
-    /// The name of the role, or else the id of the key that called `GetSessionToken`.
+    /// The session's issuer: the name of the assumed role, or else the id of the access key that called `GetSessionToken`.
     pub(crate) issuer: String,
     /// `RoleSessionName`. None for `GetSessionToken`.
     pub(crate) name: Option<String>,

@@ -1,4 +1,4 @@
-//! `quorate keys`: a user, its policy and its key in one step.
+//! The shortcut behind `quorate keys`, which creates an IAM user, its policy and its access key in one step.
 
 use serde_json::json;
 
@@ -24,25 +24,25 @@ const ITEM_WRITES: &[&str] = &[
 /// The permissions of a new key.
 #[derive(Debug, Default)]
 pub struct Limits {
-    /// Whether the key is read-only.
+    /// Whether the new access key may only read.
     pub is_read_only: bool,
-    /// Prefixes of actions, as in `rds`.
+    /// The services that the new access key may call, by the prefixes of their IAM actions, as in `rds`.
     pub services: Vec<String>,
     /// The DynamoDB tables whose items the key may access.
     pub tables: Vec<String>,
 }
 
-/// A user's key.
+/// An IAM user's access key.
 pub struct UserKey {
     /// The access key id.
     pub id: String,
     /// The secret access key.
     pub secret: String,
-    /// The user's name.
+    /// The name of the IAM user that owns the access key.
     pub user: String,
-    /// The user's account.
+    /// The AWS account of the IAM user that owns the access key.
     pub account: String,
-    /// When it was made.
+    /// When the access key was created.
     pub created_at: UnixMillis,
 }
 

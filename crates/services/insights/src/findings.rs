@@ -29,13 +29,13 @@ pub struct Overview {
     pub waits: Vec<Share>,
     /// The statements, highest load first.
     pub statements: Vec<Share>,
-    /// The current sessions, oldest first.
+    /// The DB instance's current database sessions, oldest first.
     pub sessions: Vec<Session>,
-    /// The node on which the sessions run.
+    /// The node whose database server has the listed sessions.
     pub node: Option<NodeId>,
 }
 
-/// The average active sessions of a wait or a statement.
+/// The database load, in average active sessions, of one wait event or one SQL statement.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Share {
@@ -61,7 +61,8 @@ const WAIT: &str = "db.wait_event.name";
 const STATEMENT: &str = "db.sql.statement";
 
 impl InsightsRegion {
-    /// Builds an instance's overview, with the load of the last `seconds`. A node that does not answer is a finding.
+    /// Builds a DB instance's Performance Insights overview, with the load of the last `seconds`. If its node does not answer, that
+    /// is reported among the findings.
     pub async fn overview(&self, instance: &Monitored, seconds: u64) -> Result<Overview, Refusal> {
         let now_s = UnixMillis::now().seconds();
         let (load, sessions) = tokio::join!(

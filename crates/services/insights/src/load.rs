@@ -6,11 +6,11 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The dimensions of an active session.
+/// The Performance Insights dimensions of one sampled database session, such as its wait event and its user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Key {
     pub(crate) wait: String,
-    /// The id of the statement's text.
+    /// The id of the text of the session's SQL statement.
     pub(crate) statement: u64,
     pub(crate) user: String,
     pub(crate) host: String,
@@ -39,7 +39,7 @@ pub(crate) struct Slot {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Load {
-    /// The time slots, by their first second.
+    /// The session counts of each time slot, keyed by the slot's first second.
     pub(crate) slots: BTreeMap<u64, Slot>,
     pub(crate) keys: BTreeMap<u64, Key>,
     pub(crate) texts: BTreeMap<u64, String>,

@@ -1,4 +1,5 @@
-//! The client of the Performance Insights history. Writes and reads go to all voters and wait for a majority.
+//! Reads and writes a region's Performance Insights history, which the catalog's voter nodes store. Each call goes to all of them,
+//! and waits for a majority.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -18,7 +18,7 @@ use crate::statement::{Dialect, without_literals};
 const LIST: &str = "insights.sessions";
 const END: &str = "insights.end-session";
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The most sessions listed; the oldest are kept.
+/// The most database sessions listed for one DB instance. If there are more, the oldest are listed.
 const LISTED_MAX: usize = 1_000;
 
 pub(crate) const CPU: &str = "CPU";

@@ -55,7 +55,7 @@ fn comment(text: &str, nests: bool) -> usize {
     at
 }
 
-/// The length of `$1` or of `$tag$ ... $tag$`.
+/// The length of the PostgreSQL parameter (`$1`) or dollar-quoted string (`$tag$ ... $tag$`) at the start of `text`.
 fn dollars(text: &str) -> usize {
     let end = 1 + span(&text[1..], |c| is_of_word(c) && c != '$');
     if !text[end..].starts_with('$') {
@@ -147,7 +147,8 @@ pub(crate) fn without_literals(mut text: &str, dialect: Dialect) -> String {
         }
         text = &text[length..];
     }
-    // A list of rows normalizes to the same statement, wherever the engine truncated it.
+    // The engine may have truncated the statement inside a list of rows. Drop the incomplete last row, so that the normalized text
+    // does not depend on where it was cut.
     if let Some(end) = out
         .rfind("), ...")
         .map(|at| at + 1 + MORE.len())

@@ -1,4 +1,5 @@
-//! One voter's files: `RESOURCE/HOUR-DIGEST.v1`, each a compressed and encrypted `Load`. Every method blocks.
+//! The Performance Insights history on one catalog voter's disk. Each file, `RESOURCE/HOUR-DIGEST.v1`, is a compressed and
+//! encrypted `Load`. Every method blocks.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,13 +21,13 @@ pub(crate) const BYTES_MAX: u64 = 1 << 30;
 const KEYS_MAX: usize = 20_000;
 const COUNTS_MAX: usize = 400_000;
 
-/// The files of each hour, with their digests.
+/// For each hour, the paths of its Performance Insights files, with their digests.
 type Hours = BTreeMap<u64, Vec<(PathBuf, u64)>>;
 
 pub(crate) struct Store {
     folder: PathBuf,
     cipher: Cipher,
-    /// Held for writing while files are removed.
+    /// The lock on the Performance Insights files. It is held for writing while files are removed.
     files: RwLock<()>,
 }
 
@@ -197,8 +198,8 @@ impl Store {
         let mut first = 0;
         for (hour, path) in kept.into_iter().rev() {
             bytes += path.metadata()?.len();
-            // Do not refetch from other zones the old hours that are near the size limit. Otherwise the zones would keep deleting
-            // and restoring them.
+            // Do not refetch the oldest hours from other zones once the history nears its size limit. Otherwise the zones would
+            // keep deleting and restoring those hours.
             if bytes > bytes_max / 10 * 9 {
                 first = first.max(hour + 1);
             }

@@ -94,7 +94,8 @@ impl Grant {
     fn statements(&self) -> impl Iterator<Item = Value> {
         self.operations.iter().filter_map(|operation| {
             let condition = match (operation.as_str(), &self.constraint) {
-                // Skip `CreateGrant` and `RetireGrant`: as policy statements, they would allow more than this grant does.
+                // Do not turn a grant's `CreateGrant` or `RetireGrant` into a policy statement. The statement would allow more than
+                // the grant does.
                 ("CreateGrant" | "RetireGrant", _) => return None,
                 ("DescribeKey", _) | (_, None) => json!({}),
                 (_, Some(constraint)) => constraint.condition(),

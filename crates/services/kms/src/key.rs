@@ -10,10 +10,10 @@ use quorate_control::Record;
 
 use crate::access::Access;
 
-/// The spec and the algorithm of every key.
+/// The `KeySpec` and the encryption algorithm of every KMS key.
 pub(crate) const SYMMETRIC: &str = "SYMMETRIC_DEFAULT";
 
-/// A key. Id in the catalog: its key id.
+/// A KMS key. Id in the catalog: its key id.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct KmsKey {
     pub(crate) arn: String,
@@ -22,7 +22,7 @@ pub(crate) struct KmsKey {
     pub(crate) state: KeyState,
     pub(crate) access: Arc<Access>,
     pub(crate) tags: BTreeMap<String, String>,
-    /// The key's materials, oldest first. The newest encrypts, and all decrypt.
+    /// The generations of the KMS key's secret material, oldest first. The newest one encrypts, and all can decrypt.
     pub(crate) materials: Vec<Material>,
     pub(crate) rotation: Option<Rotation>,
 }
@@ -59,11 +59,11 @@ impl Material {
     }
 }
 
-/// The schedule of automatic rotations.
+/// The schedule of a KMS key's automatic rotation.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Rotation {
     pub(crate) days: u64,
-    /// The start of the current period.
+    /// When the current rotation period began.
     pub(crate) since: UnixMillis,
 }
 

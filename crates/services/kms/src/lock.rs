@@ -17,18 +17,18 @@ use crate::names::{OfKey, find};
 /// The error message for a key that is not enabled. Other regions match this text, so it must not change.
 const LOCKED: &str = "The KMS key is not accessible: ";
 
-/// A key that cannot be used. Id in the catalog: the key's id.
+/// The catalog record that marks a KMS key as unusable. Id in the catalog: the key's id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lock {
     /// The key's ARN.
     pub arn: String,
-    /// The key's state.
+    /// Why the KMS key is unusable.
     pub cause: LockCause,
     /// When the key stopped being enabled.
     pub since: UnixMillis,
 }
 
-/// Why a key cannot be used.
+/// Why a KMS key cannot be used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LockCause {
     /// The key is disabled, until `EnableKey`.
@@ -60,7 +60,7 @@ impl Lock {
         Ok(find(view, key)?.map(|stored| stored.record))
     }
 
-    /// The code with which KMS refuses to use the key.
+    /// The error code with which KMS refuses to use this key.
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self.cause {
@@ -81,13 +81,13 @@ impl fmt::Display for Lock {
     }
 }
 
-/// Why a service cannot go on with a key.
+/// The error that another service gets when it cannot use a KMS key.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
-    /// The key is not enabled.
+    /// The KMS key is not enabled.
     #[error("{LOCKED}{0}")]
     Locked(Lock),
-    /// The catalog failed.
+    /// The KMS key's state could not be read from the catalog.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
 }

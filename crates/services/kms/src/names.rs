@@ -11,7 +11,7 @@ use crate::key::KmsKey;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Alias {
     pub(crate) arn: String,
-    /// The key's id.
+    /// The id of the KMS key that the alias points to.
     pub(crate) target: String,
     pub(crate) created_at: UnixMillis,
     pub(crate) updated_at: UnixMillis,

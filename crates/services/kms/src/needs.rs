@@ -67,9 +67,9 @@ pub(crate) fn with_context<'a>(
     )
 }
 
-/// A service that uses a key for its caller.
+/// An AWS service that uses a KMS key on its caller's behalf, as in the condition key `kms:ViaService`.
 pub struct Via<'a> {
-    /// As in `rds`.
+    /// The name of the service that uses the key, as in `rds`.
     pub service: &'a str,
     /// The encryption context that AWS's service would send.
     pub context: &'a [(&'a str, &'a str)],

@@ -1,7 +1,6 @@
-//! Records, objects and connections over the links between regions (`docs/design/rds-across-regions.md`).
+//! Carries catalog records, archive objects and TCP connections between linked regions (`docs/design/rds-across-regions.md`).
 //!
-//! Carries records, objects and connections as RPCs, so that a broken or slow link affects them all. Must not know what they
-//! mean.
+//! All three travel as RPCs, so that a broken or slow link affects them all. This crate must not know what they mean.
 
 mod neighbour;
 mod objects;

@@ -12,16 +12,16 @@ use quorate_region::transport::Router;
 /// Another region, as this process reaches it.
 #[derive(Clone)]
 pub struct Neighbour {
-    /// Its name.
+    /// The other region's name.
     pub region: RegionName,
     /// The links to all other connected regions.
     pub links: Arc<Links>,
 }
 
-/// Why something did not come from another region.
+/// Why a request to another region failed.
 #[derive(Debug, thiserror::Error)]
 pub enum NeighbourError {
-    /// The region does not answer.
+    /// The other region does not answer.
     #[error(transparent)]
     Link(#[from] LinkError),
     /// The other region cannot serve the request now.
@@ -33,7 +33,7 @@ pub enum NeighbourError {
     /// The other region's reply cannot be parsed, as from an incompatible release.
     #[error("the other region's answer cannot be read: {0}")]
     Unreadable(#[from] serde_json::Error),
-    /// A file or a connection of this node has failed.
+    /// Local I/O failed, on a file or a connection of this node.
     #[error(transparent)]
     Io(#[from] std::io::Error),
 }

@@ -1,4 +1,4 @@
-//! Objects of another region's archive, read in parts.
+//! Fetches objects from another region's archive in parts, and serves such fetches.
 
 use std::io::Write;
 use std::path::Path;

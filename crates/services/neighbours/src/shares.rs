@@ -97,7 +97,7 @@ impl<'a> Shares<'a> {
         Ok(())
     }
 
-    /// Whether the region may read this object.
+    /// Whether the linked region may read this archive object. If so, its read permission (share) is renewed.
     pub(crate) async fn admit(&self, object: &str) -> Result<bool, CatalogError> {
         let holds = |folder: &String| {
             object

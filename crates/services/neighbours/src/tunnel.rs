@@ -83,7 +83,7 @@ impl Ends {
     }
 }
 
-/// The bytes that wait in a stream; none at its end.
+/// Waits for the next bytes that a tunnel's local end has written, and returns them. None at the stream's end.
 async fn next_bytes(reader: &mut ReadHalf<DuplexStream>) -> Option<Bytes> {
     let mut buffer = BytesMut::with_capacity(WINDOW_BYTES);
     let read = reader.read_buf(&mut buffer).await;

@@ -1,4 +1,4 @@
-//! The services that one proxy's sessions call.
+//! The gateway's services that the client sessions of one DB proxy call.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub(crate) struct ProxyHost {
     pub(crate) site: Arc<Site>,
     pub(crate) setup: watch::Sender<Setup>,
     pub(crate) secrets: watch::Sender<Secrets>,
-    /// When the last complete reading of the secrets began.
+    /// The time at which the last completed read of the DB proxy's secrets began.
     read_at: watch::Sender<Instant>,
     wants_reread: Notify,
 }

@@ -1,4 +1,4 @@
-//! All proxies of one region in this gateway.
+//! Runs all DB proxies of one region in this gateway.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -24,7 +24,7 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 /// The polling interval while a DB proxy drains its transactions before a planned failover or reboot, and all other clients wait.
 const DRAIN_POLL_EVERY: Duration = Duration::from_millis(5);
 
-/// The proxies of one region.
+/// The DB proxies of one region that this gateway runs.
 pub struct Proxies {
     site: Arc<Site>,
     /// The running proxies, by resource id.

@@ -1,4 +1,4 @@
-//! A proxy's settings and servers, as they follow from the catalog.
+//! Derives a DB proxy's settings and target database servers from the catalog.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ pub(crate) struct Setup {
     pub(crate) database: Option<Database>,
     /// The routes to the writer and to the readers.
     pub(crate) routes: [Route; 2],
-    /// The active requests to drain transactions before a failover or reboot, by id.
+    /// The active requests for the proxy to drain its transactions before a failover or reboot, with their catalog ids.
     pub(crate) drains: Vec<(String, Drain)>,
 }
 
@@ -76,7 +76,7 @@ impl Setup {
         })
     }
 
-    /// The pooler's configuration, with the connection limit divided among `gateways`.
+    /// Builds the DB proxy's connection pool configuration. The connection limit is divided among this number of `gateways`.
     pub(crate) fn config(&self, gateways: usize) -> Config {
         let proxy = &self.proxy;
         let group = &self.proxy.group;

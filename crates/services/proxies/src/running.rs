@@ -1,4 +1,4 @@
-//! One proxy in this gateway, with the thread of its sessions.
+//! One running DB proxy in this gateway, with the thread that serves its client sessions.
 
 use std::io;
 use std::net::TcpStream;
@@ -100,8 +100,8 @@ async fn maintain(host: &ProxyHost, proxy: &dyn Proxy) {
     loop {
         tokio::select! {
             () = tokio::time::sleep(Duration::from_secs(1)) => proxy.maintain(),
-            // Replace pooled connections when the secrets change. Otherwise a password that the database never accepted would give
-            // access to them.
+            // Replace the pooled database connections when the proxy's secrets change. Otherwise a new password that the database
+            // has never accepted would give access to those connections.
             _ = secrets.changed() => proxy.renew_connections(),
         }
     }

@@ -1,4 +1,4 @@
-//! A gateway and one of its regions, as proxies need them.
+//! The interface between DB proxies and the gateway and region in which they run.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -15,24 +15,24 @@ pub struct Site {
     pub gateway: String,
     /// The region's catalog.
     pub catalog: Catalog,
-    /// Reads secrets.
+    /// The API client with which DB proxies read their secrets from Secrets Manager.
     pub client: Client,
-    /// Checks IAM tokens.
+    /// The verifier of the IAM tokens with which clients log in to DB proxies.
     pub login_check: LoginCheck,
-    /// The address that endpoints share.
+    /// The gateway's IP address that endpoints share.
     pub endpoint_address: IpAddr,
     /// The TLS connector, which trusts the certificates of the region's engines.
     pub connector: TlsConnector,
-    /// Takes the proxies' metrics.
+    /// The recorder of the DB proxies' metrics.
     pub recorder: Recorder,
     /// The gateway's other services that proxies use.
     pub services: Box<dyn GatewayServices>,
 }
 
-/// The work that other parts of a gateway do for proxies.
+/// The services that other parts of a gateway provide to DB proxies.
 #[async_trait]
 pub trait GatewayServices: Send + Sync {
-    /// TLS with a certificate for the region's endpoints. Waits for the first one.
+    /// A TLS acceptor with a certificate for the region's endpoints. Waits until the first certificate is available.
     async fn acceptor(&self) -> TlsAcceptor;
 
     /// The additional host names by which clients reach endpoints.

@@ -12,18 +12,18 @@ use crate::offerings::{
 /// The beginning of the names of parameters that RDS has and PostgreSQL does not.
 const RDS_PREFIX: &str = "rds.";
 
-/// Why there are no effective settings.
+/// Why a DB instance's effective engine settings cannot be computed from its class and parameter group.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EffectiveError {
-    /// The class is not among the offerings.
+    /// The DB instance class is not one that Quorate offers.
     #[error("the instance class `{0}` is not known")]
     UnknownClass(String),
-    /// A formula of the group has no value.
+    /// A formula in the parameter group cannot be evaluated.
     #[error("the parameter `{name}` has no value: {why}")]
     Formula {
-        /// The parameter.
+        /// The name of the parameter whose formula cannot be evaluated.
         name: String,
-        /// The fault of the formula.
+        /// Why the parameter's formula cannot be evaluated.
         why: FormulaError,
     },
 }

@@ -1,4 +1,4 @@
-//! Writing events.
+//! Builds the RDS events that are stored in the catalog.
 
 use quorate_base::{AccountId, Arn, RegionName, UnixMillis};
 use quorate_control::{Txn, event_id};
@@ -10,7 +10,7 @@ use crate::model::{
 /// The region and the account that own the resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResourceOwner {
-    /// The region.
+    /// The region that the resources are in.
     pub region: RegionName,
     /// The account.
     pub account: AccountId,
@@ -52,7 +52,7 @@ impl ResourceOwner {
     }
 }
 
-/// An event of a DB instance with the id that it is stored under.
+/// Builds an event about a DB instance, and returns it with its catalog id. For a Multi-AZ DB cluster it becomes a cluster event.
 #[must_use]
 pub fn instance_event(
     at: UnixMillis,
@@ -101,7 +101,7 @@ pub fn parameter_group_event(
     )
 }
 
-/// An event of a DB cluster snapshot with the id that it is stored under.
+/// Builds an event about a DB cluster snapshot, and returns it with its catalog id.
 #[must_use]
 pub fn snapshot_event(
     at: UnixMillis,
@@ -118,7 +118,7 @@ pub fn snapshot_event(
     event(at, of, message, category)
 }
 
-/// An event of a snapshot of a DB instance with the id that it is stored under.
+/// Builds an event about a DB instance's snapshot, and returns it with its catalog id.
 #[must_use]
 pub fn instance_snapshot_event(
     at: UnixMillis,
@@ -164,7 +164,7 @@ pub(crate) fn with_backup_event(
     txn.put(&id, &event)
 }
 
-/// An event of a resource, which has a kind, an identifier and an ARN.
+/// Builds an RDS event about the resource with this source type, identifier and ARN. Returns it with its catalog id.
 fn event(
     at: UnixMillis,
     (source, source_id, source_arn): (EventSource, &str, String),

@@ -26,23 +26,23 @@ pub struct LogQuestion {
     pub piece: Option<LogPiece>,
 }
 
-/// Which piece of a log file is asked for.
+/// The part of a DB instance's log file that a request asks for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogPiece {
     /// The log file's name in the API. It is only matched against the names of existing files.
     pub file: String,
-    /// Where to begin.
+    /// The position in the log file at which to begin reading.
     pub at: LogPosition,
-    /// How many lines at most.
+    /// The most lines of the log file to return.
     pub lines_max: Option<u32>,
 }
 
-/// A place in a log file.
+/// The position at which a read of a DB instance's log file begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogPosition {
-    /// Near the end, so that the last lines are returned.
+    /// Begin near the end of the log file, so that its last lines are returned.
     Latest,
-    /// The first line.
+    /// Begin at the first line of the log file.
     Beginning,
     /// The position at which an earlier read ended.
     After(LogMark),
@@ -60,15 +60,15 @@ pub struct LogMark {
 /// A node's reply to a log request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogAnswer {
-    /// The files that are there.
+    /// The list of the DB instance's log files.
     Files(Vec<LogFile>),
     /// The requested portion of a log file.
     Piece {
-        /// Its text.
+        /// The text of the requested portion of the log file.
         text: String,
         /// The position at which this portion of the log file ends.
         end: LogMark,
-        /// Whether more follows.
+        /// Whether the log file has more text after this portion.
         more: bool,
     },
     /// There is no such file.
@@ -78,11 +78,11 @@ pub enum LogAnswer {
 /// One log file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogFile {
-    /// As in `error/postgresql.log.2026-12-22-13`.
+    /// The log file's name in the API, as in `error/postgresql.log.2026-12-22-13`.
     pub name: String,
-    /// Its size.
+    /// The log file's size, in bytes.
     pub bytes: u64,
-    /// When it was last added to.
+    /// When the log file was last written.
     pub written: UnixMillis,
 }
 

@@ -1,4 +1,4 @@
-//! The DB instances of all kinds that have Performance Insights or export logs.
+//! Lists the DB instances, standalone or in clusters, that have Performance Insights enabled or export logs.
 
 use quorate_base::NodeId;
 use quorate_control::{CatalogError, Stored, View};
@@ -11,11 +11,11 @@ use crate::offerings::{Program, find_class};
 /// A DB instance that has Performance Insights or exports logs, under its user-visible names.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Monitored {
-    /// `DBInstanceIdentifier`.
+    /// The instance's `DBInstanceIdentifier`.
     pub name: String,
-    /// `DbiResourceId`.
+    /// The instance's `DbiResourceId`.
     pub resource_id: String,
-    /// `DBClusterIdentifier`.
+    /// The `DBClusterIdentifier` of the instance's cluster, if it has one.
     pub cluster: Option<String>,
     /// The resource id under which nodes know this instance's server and data folder.
     pub server: String,
@@ -23,17 +23,17 @@ pub struct Monitored {
     pub node: Option<NodeId>,
     /// The nodes of the instance's standbys.
     pub standbys: Vec<NodeId>,
-    /// Its engine.
+    /// The database server that the instance runs: PostgreSQL, MySQL or MariaDB.
     pub program: Program,
     /// Whether it is an Aurora instance.
     pub is_aurora: bool,
-    /// The vCPUs of its class. A serverless instance has those of its maximum capacity.
+    /// The vCPUs of the instance's class. A serverless instance has those of its maximum capacity.
     pub vcpus: Option<u32>,
     /// The retention of Performance Insights; none if that is off.
     pub insights_days: Option<u32>,
     /// The exported logs, with AWS's names for them.
     pub logs: Vec<(&'static str, EngineLog)>,
-    /// Its tags.
+    /// The instance's tags.
     pub tags: Vec<Tag>,
 }
 

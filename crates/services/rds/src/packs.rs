@@ -120,7 +120,8 @@ async fn read_manifest(archive: &Archive, object: &SnapshotObject) -> Result<Man
     Ok(read.map_err(io::Error::from)??)
 }
 
-/// A snapshot's manifest; none for one of format 1, and for one that is lost.
+/// Reads a snapshot's manifest from the archive. None if the manifest is missing or damaged, and for a single tarball (format 1),
+/// which has none.
 pub(crate) async fn read_if_intact(
     archive: &Archive,
     object: &SnapshotObject,

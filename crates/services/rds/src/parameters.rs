@@ -11,10 +11,10 @@ use crate::model::{Instance, ParameterGroup, ParametersApplied};
 use crate::offerings::Program;
 use crate::withheld::Withheld;
 
-/// The parameters that an engine gets, apart from those that its role dictates.
+/// The parameters for a DB instance's engine, except those that depend on its role as primary or standby.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WantedParameters {
-    /// Settings by name.
+    /// The engine's settings, by name.
     pub settings: BTreeMap<String, String>,
     /// Whether connections without TLS are refused.
     pub force_ssl: bool,
@@ -47,7 +47,7 @@ impl WantedParameters {
         })
     }
 
-    /// The parameters that a class, a version and a group ask for.
+    /// The engine parameters that result from this engine version, instance class and DB parameter group.
     pub fn of_class(
         engine_version: &str,
         class: &str,
@@ -156,8 +156,8 @@ impl ParametersApplied {
         }
     }
 
-    /// The parameter apply status of an engine that has just started with the parameters of this digest. Failed parameters stay
-    /// listed until the next poll, so that their events are not repeated.
+    /// Returns the parameter apply status after the engine has restarted with the parameters that have this digest. Failed
+    /// parameters stay listed until the next poll, so that their events are not emitted again.
     #[must_use]
     pub fn restarted(&self, digest: &str) -> ParametersApplied {
         ParametersApplied {
@@ -167,7 +167,8 @@ impl ParametersApplied {
         }
     }
 
-    /// The message of an event about the parameters that have failed or lost their effect since `before`.
+    /// The message for an event about the parameters that have failed or lost their effect since the earlier status `before`. None
+    /// if there are none.
     #[must_use]
     pub fn news(&self, before: &ParametersApplied) -> Option<String> {
         let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();

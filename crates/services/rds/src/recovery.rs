@@ -368,7 +368,7 @@ fn keep_zone(topology: &mut Topology, zone: &ZoneName, now: UnixMillis) -> Optio
         let successor = successor.clone();
         is_complete = topology.is_promotable(&successor);
         topology.members.retain(|node, _| *node == successor);
-        // The operator has accepted that this copy may lack commits.
+        // Mark the surviving copy as in sync, so that it can be promoted. The operator has accepted that it may lack commits.
         (topology.in_sync, topology.second, topology.successor) = (true, None, None);
         topology.promote(&successor, "the other zones are lost", now);
     }
@@ -380,7 +380,8 @@ fn keep_zone(topology: &mut Topology, zone: &ZoneName, now: UnixMillis) -> Optio
     Some(is_complete)
 }
 
-/// The restore that loses the least data, and its point in time.
+/// Chooses the restore of a DB instance that loses the least data, from its snapshots and archived log. Returns it with its point
+/// in time.
 fn latest(
     catalog: &Draft,
     resource_id: &str,
@@ -433,7 +434,8 @@ fn renew(
         return replace(catalog, stored, &record).map(|()| None);
     }
     let id = record.resource_id.clone();
-    // Drop snapshots that are still being taken: they would get the restored data, under their earlier date.
+    // Discard the instance's snapshots that are still being taken. They would capture the restored data, but carry their earlier
+    // date.
     catalog.discard_if(|snapshot: &Snapshot| {
         snapshot.instance_resource_id == id && snapshot.object.is_none()
     })?;

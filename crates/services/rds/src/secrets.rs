@@ -10,7 +10,7 @@ use crate::clusters::records;
 use crate::model::{Instance, PasswordVerifier, Status};
 use crate::offerings::Program;
 
-/// RDS's side of managed master passwords.
+/// RDS's hook for Secrets Manager, which reaches through it the instances and clusters whose master passwords are managed secrets.
 pub struct MasterPasswords;
 
 fn instance_of(view: &View, secret: &str) -> Result<Option<Stored<Instance>>, CatalogError> {

@@ -33,7 +33,8 @@ enum Search {
 }
 
 impl Withheld {
-    /// The parameters to omit at the engine's next start, if the requested parameters still have this digest.
+    /// The engine parameters to omit at the next start, because they prevent it. Empty if the requested parameters' `digest` has
+    /// changed since the search.
     #[must_use]
     pub fn names(&self, digest: &str) -> BTreeSet<String> {
         if self.digest == digest {

@@ -1,4 +1,4 @@
-//! Calls with JSON in and out, whatever the API's protocol.
+//! A client for AWS APIs. It takes and returns JSON, whatever protocol the API uses on the wire.
 
 use std::sync::Arc;
 
@@ -17,9 +17,9 @@ use crate::protocol::encode;
 /// The identity under which background work calls AWS APIs after the original call has returned. It holds no secret key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Actor {
-    /// The key's id.
+    /// The id of the access key under which the background work calls APIs.
     pub access_key: String,
-    /// Its session token.
+    /// The session token, if the access key is a temporary one.
     pub token: Option<String>,
     /// An IAM role whose permissions apply instead of the access key's, if Quorate has that role.
     pub role: Option<String>,
@@ -97,15 +97,15 @@ pub trait Endpoints: Send + Sync {
     ) -> Boxed<'a, Result<Response<Bytes>, FrontDoorError>>;
 }
 
-/// An API's error.
+/// An error response from an AWS API call.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{message:.1000} ({code:.100})")]
 pub struct ApiError {
     /// HTTP's status.
     pub status: StatusCode,
-    /// AWS's code.
+    /// AWS's error code, as in `ResourceNotFoundException`.
     pub code: String,
-    /// The API's sentence.
+    /// The error message in the API's response.
     pub message: String,
 }
 
@@ -118,7 +118,7 @@ impl ApiError {
             || self.code.starts_with("Throttling")
     }
 
-    /// Whether something that the call names does not exist.
+    /// Whether the error says that a resource named in the API call does not exist.
     #[must_use]
     pub fn is_not_found(&self) -> bool {
         self.code.contains("NotFound")

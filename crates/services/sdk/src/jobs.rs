@@ -17,14 +17,14 @@ const HELD_FOR: Duration = Duration::from_secs(9);
 const TAKEN_AFTER: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_millis(250);
 
-/// One kind of job.
+/// One kind of long background job, which one of a region's gateways runs under a lease.
 pub trait Jobs: Send + Sync + 'static {
     /// The name of the jobs' lease.
     const NAME: &'static str;
     /// The key that identifies a job. A job whose key changes is started again.
     type Key: Ord + Clone + Send + Sync;
 
-    /// The jobs that should run.
+    /// The keys of the jobs that should be running, according to the catalog view.
     fn wanted(&self, view: &View) -> Result<BTreeSet<Self::Key>, CatalogError>;
 
     /// Runs one job. It may be dropped at any time, and is called again for as long as it is wanted.

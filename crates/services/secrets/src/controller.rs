@@ -26,10 +26,10 @@ impl Controller for SecretsController {
 }
 
 impl SecretsController {
-    /// The changes that are due at this time.
+    /// Plans the secret rotations and removals that are due at the time `now`.
     ///
     /// # Errors
-    /// When records cannot be read.
+    /// When the catalog's records cannot be read.
     pub fn due(&self, view: &View, now: UnixMillis) -> Result<Vec<Plan>, CatalogError> {
         let deleted =
             view.select(|secret: &OwnSecret| secret.goes_at.is_some_and(|at| at <= now))?;

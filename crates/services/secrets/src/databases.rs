@@ -3,13 +3,13 @@
 use quorate_control::{CatalogError, Txn, View};
 use quorate_wire::frame::TagMap;
 
-/// The instance or cluster of one secret.
+/// The DB instance or cluster whose master password a managed secret holds.
 pub struct Database {
     /// The key of the secret's tag that holds the database's ARN. AWS's rotation functions look for it.
     pub arn_tag: &'static str,
     /// The last part of the database's ARN, as in `db:shop`.
     pub resource: String,
-    /// Its tags.
+    /// The database's tags.
     pub tags: TagMap,
     /// Whether the database is available, so that it can apply a new password at once.
     pub is_available: bool,

@@ -21,19 +21,19 @@ const SUFFIX_CHARS: usize = 6;
 /// A database's master user and password. Id in the catalog: as its ARN ends, `rds!db-…-AbCdEf`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Secret {
-    /// When it was made.
+    /// When the secret was created.
     pub created_at: UnixMillis,
-    /// When its password was last changed.
+    /// When the secret's password was last changed.
     pub changed_at: UnixMillis,
-    /// `MasterUserSecretKmsKeyId`.
+    /// The secret's KMS key, from the database's `MasterUserSecretKmsKeyId`.
     pub key: Option<String>,
-    /// The master user.
+    /// The name of the database's master user.
     pub username: String,
-    /// `AWSCURRENT`.
+    /// The current password: the secret's version with the staging label `AWSCURRENT`.
     pub current: SecretVersion,
-    /// `AWSPREVIOUS`.
+    /// The previous password, if any: the secret's version with the staging label `AWSPREVIOUS`.
     pub previous: Option<SecretVersion>,
-    /// `RotationRules`.
+    /// The secret's rotation schedule: the API's `RotationRules`.
     #[serde(default)]
     pub schedule: Schedule,
     /// The secret's own tags; none until a user changes them. Until then it has its database's.
@@ -44,7 +44,7 @@ pub struct Secret {
 /// A password that a secret has or had.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecretVersion {
-    /// `VersionId`.
+    /// The `VersionId` of this version of the secret.
     pub id: String,
     /// The password in clear text, which the secret must be able to return.
     pub password: String,

@@ -21,9 +21,9 @@ pub(crate) struct Source {
     parameter: &'static str,
     /// The operation that reads a resource's tags, and the path of the tags in its response.
     read: [&'static str; 2],
-    /// The operations that add and remove tags.
+    /// The names of the service's API operations that add tags and that remove tags.
     write: [&'static str; 2],
-    /// The names of a tag's key and value.
+    /// The field names that the service's API uses for a tag's key and for its value.
     pair: [&'static str; 2],
 }
 

@@ -1,4 +1,5 @@
-//! The operations. As at AWS, reading needs only `tag:Get…`, and a change also needs each resource's own permission.
+//! The operations of the Resource Groups Tagging API. As at AWS, reading needs only `tag:Get…`, and a change also needs each
+//! resource's own permission.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -75,7 +75,7 @@ impl Store {
         Ok(Store { client })
     }
 
-    /// Stores a session until a replica has it.
+    /// Writes a user's session to the primary, and retries until a replica has acknowledged it.
     async fn log_in(&self, token: &str, user: &str) -> anyhow::Result<()> {
         for _ in 0..ATTEMPTS {
             match self.try_log_in(token, user).await {

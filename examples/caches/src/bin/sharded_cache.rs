@@ -17,7 +17,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use memcache::Client;
 
-/// Points of each node: so many make shares even to some percent.
+/// The number of points that each node has on the hash ring. This many keep the nodes' shares of keys even to within a few percent.
 const POINTS: u32 = 160;
 const TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -46,9 +46,9 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A ring of nodes.
+/// A client that spreads keys over Memcached nodes by consistent hashing.
 struct ShardedCache {
-    /// The node of each point.
+    /// The hash ring: each point's hash, with the index of the node that owns it.
     ring: BTreeMap<u64, usize>,
     /// A client of each node; none where the node cannot be reached.
     nodes: Vec<Option<Client>>,
@@ -82,7 +82,7 @@ impl ShardedCache {
         Ok(node.set(key, value, 0)?)
     }
 
-    /// A miss where the key's node does not answer: a cache may forget.
+    /// Reads a key's value. If the key's node does not answer, that counts as a cache miss.
     fn get(&self, key: &str) -> Option<String> {
         self.node_of(key)?.get(key).ok().flatten()
     }

@@ -32,7 +32,7 @@ pub(crate) struct FakeS3 {
 pub(crate) struct State {
     pub(crate) objects: BTreeMap<String, Bytes>,
     pub(crate) uploads: BTreeMap<String, BTreeMap<usize, Bytes>>,
-    /// Every request: method, path, and the query's keys.
+    /// One line for each request that the mock S3 server received: method, path, and the query's keys.
     pub(crate) log: Vec<String>,
     /// Scripted responses, in order. Each replaces the response to a request whose log line contains its text.
     pub(crate) script: Vec<Scripted>,

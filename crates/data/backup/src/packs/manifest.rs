@@ -50,7 +50,7 @@ pub(super) struct Chunk {
 /// An archive object that holds chunks of a snapshot's files.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pack {
-    /// The object's name in the archive.
+    /// The name of this archive object of file chunks (pack).
     pub name: String,
     /// The object's size in the archive.
     pub bytes: u64,
@@ -78,7 +78,7 @@ impl Manifest {
         self.is_unprepared
     }
 
-    /// Bytes of all files.
+    /// The total size of the snapshot's files, in bytes.
     #[must_use]
     pub fn data_bytes(&self) -> u64 {
         let chunks = self.files.iter().flat_map(|file| &file.chunks);

@@ -20,7 +20,7 @@ pub const PACK_BYTES: usize = 64 << 20;
 pub struct FullPack {
     /// The object's name in the archive.
     pub name: String,
-    /// The object's content.
+    /// The content of the archive object that holds the file chunks.
     pub bytes: Vec<u8>,
 }
 

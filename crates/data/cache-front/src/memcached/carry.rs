@@ -17,7 +17,8 @@ const READ_BYTES: usize = 16 << 10;
 /// Maximum pending requests. Above it, reading from the client pauses, and a client that never reads is disconnected.
 const PENDING_MAX: usize = 1_024;
 
-/// Copies both ways until both directions have ended. `counts` are the bytes to the node and to the client.
+/// Relays bytes between a Memcached client and a cache node until both directions have ended. `counts` counts the bytes sent to the
+/// node and to the client.
 ///
 /// # Errors
 /// The first error of either side.

@@ -16,7 +16,7 @@ mod requests;
 pub use carry::carry;
 pub(crate) use carry::carry_metered;
 
-/// The nodes of a cluster, as its endpoints report them.
+/// The nodes of a Memcached cluster, as its endpoints report them to clients for auto discovery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Nodes {
     /// The version of Memcached's auto discovery list, which rises with each change of the nodes.

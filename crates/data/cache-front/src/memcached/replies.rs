@@ -16,10 +16,11 @@ pub(super) struct Replies {
     line: Vec<u8>,
     /// The current line is too long to need rewriting, and passes through unchanged.
     passing: bool,
-    /// Bytes left of a block of data.
+    /// The bytes that remain of the current data block in Memcached's reply.
     data: u64,
     opaque: bool,
-    /// The bytes of returned values still to be charged as ECPUs. The first ECPU of each value was charged with its request.
+    /// The bytes of Memcached's returned values that are still to be charged as ElastiCache Processing Units (ECPUs). The first
+    /// ECPU of each value was charged with its request.
     pub(super) unpaid_bytes: u64,
 }
 
@@ -33,7 +34,7 @@ impl Replies {
         pending: &mut VecDeque<PendingQuery>,
         cluster: Option<&Nodes>,
     ) {
-        // Detect the first byte of a binary protocol response or of a TLS handshake.
+        // Detect the first byte of a response in Memcached's binary protocol (0x81), or of a TLS handshake (0x16).
         let starts = self.line.is_empty() && self.data == 0 && !self.passing;
         if starts
             && bytes

@@ -17,13 +17,13 @@ pub(super) enum PendingQuery {
     NoOp,
     /// The auto discovery request `config get cluster`.
     Config,
-    /// `get AmazonElastiCache:cluster`, as clients of memcached before 1.4.14 ask.
+    /// The auto discovery request `get AmazonElastiCache:cluster`, which clients of memcached before 1.4.14 send.
     Key,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 enum State {
-    /// Inside a command line. Holds the bytes buffered so far.
+    /// The parser is inside a memcached command line. Holds the bytes buffered so far.
     Line(Vec<u8>),
     /// The parser is inside a data block, of which this many bytes are left.
     Data(u64),
@@ -129,7 +129,8 @@ impl Requests {
     }
 }
 
-/// Forwards a complete line, or its replacement.
+/// Forwards a complete command line to memcached, and returns the parser's next state. An auto discovery request is replaced by a
+/// no-op.
 fn end_of_line(line: &[u8], out: &mut Vec<u8>, pending: &mut Vec<PendingQuery>) -> State {
     let words: Vec<&[u8]> = words(line).collect();
     let question = match words[..] {
@@ -150,7 +151,7 @@ fn end_of_line(line: &[u8], out: &mut Vec<u8>, pending: &mut Vec<PendingQuery>) 
     }
 }
 
-/// The size of the block that follows this line, if one does.
+/// The size in bytes of the data block that follows this memcached command line, if the command has one.
 fn data_bytes(words: &[&[u8]]) -> Option<u64> {
     let at = match *words.first()? {
         b"set" | b"add" | b"replace" | b"append" | b"prepend" | b"cas" => 4,
@@ -160,7 +161,7 @@ fn data_bytes(words: &[&[u8]]) -> Option<u64> {
     number(words.get(at)?)
 }
 
-/// The words of a line.
+/// Splits a memcached command line at white space.
 pub(super) fn words(line: &[u8]) -> impl Iterator<Item = &[u8]> {
     let space = |byte: &u8| byte.is_ascii_whitespace();
     line.split(space).filter(|word| !word.is_empty())

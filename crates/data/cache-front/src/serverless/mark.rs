@@ -19,7 +19,7 @@ pub(super) const MISSING: &[(&str, &str)] = &[
 /// The reply that the proxy sends instead of the engine's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Answer {
-    /// An unknown-command error. The number that the request was tagged with is the command's index in [`MISSING`].
+    /// The proxy replies with an unknown-command error. The request's tag holds the command's index in [`MISSING`].
     Missing,
     TooManyArguments,
     /// A `MOVED` redirect to the primary, for the slot that the request was tagged with.
@@ -44,7 +44,8 @@ const ANSWERS: [Answer; 14] = [
     Answer::Slots, Answer::Shards, Answer::Nodes, Answer::Replicas, Answer::ClusterInfo, Answer::NodeId, Answer::ShardId,
 ];
 
-/// A tag on a request: the reply that the proxy must substitute, and a numeric argument for it.
+/// A tag that the cache proxy puts on a Redis request, and that the engine echoes. It holds the reply that the proxy must send
+/// instead of the engine's, and a number for that reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Mark(pub(super) Answer, pub(super) i64);
 
@@ -60,16 +61,16 @@ impl Mark {
         Mark::parse(line.strip_prefix(b"-ERR unknown command 'front:")?)
     }
 
-    /// A no-op `HELLO` that carries this tag. The proxy injects it before a command, and the echoed tag tells it to rewrite the
-    /// next reply. `HELLO` needs neither a login nor permissions.
+    /// Encodes a `HELLO` command that has no effect and carries this tag. The proxy sends it before a client's command. When the
+    /// engine echoes the tag, the proxy rewrites the next reply. `HELLO` needs neither a login nor permissions.
     pub(super) fn prefix(self) -> Vec<u8> {
         encode(&[b"HELLO", b"2", self.name().as_bytes()])
     }
 
     /// Parses the tag that the engine echoes in its reply to [`Mark::prefix`].
     pub(super) fn of_prefix(line: &[u8]) -> Option<Mark> {
-        // A pub/sub subscriber may send neither the injected `HELLO` nor the command whose reply would be rewritten. So the next
-        // reply is an error too, which no rewrite changes.
+        // Redis refuses both the proxy's `HELLO` and the client's next command on a connection that has pub/sub subscriptions. The
+        // next reply is therefore an error too, and the proxy never rewrites errors.
         if line.starts_with(b"-ERR Can't execute 'hello'") {
             return Some(Mark(Answer::Ok, 0));
         }

@@ -113,7 +113,7 @@ impl Replies {
     }
 }
 
-/// The reply to `INFO`, as an engine with cluster mode gives it.
+/// Rewrites a standalone cache server's `INFO` reply so that it reports cluster mode.
 fn info(reply: &[u8]) -> Option<String> {
     let reply = String::from_utf8_lossy(reply);
     let (head, text) = reply.strip_suffix("\r\n")?.split_once("\r\n")?;

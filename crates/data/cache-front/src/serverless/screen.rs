@@ -51,7 +51,7 @@ const ABOUT_CLUSTER: [(&str, Answer); 8] = [
 /// Makes the engine report a protocol error and close the connection, both between commands and between arguments.
 const MALFORMED: &[u8] = b"*x\r\n";
 
-/// The other end of a connection.
+/// The kind of peer that is connected to a serverless cache's proxy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Peer {
     #[default]

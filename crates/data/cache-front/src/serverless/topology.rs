@@ -14,7 +14,7 @@ const CLUSTER_INFO: &str = "cluster_state:ok\r\ncluster_slots_assigned:16384\r\n
     cluster_slots_pfail:0\r\ncluster_slots_fail:0\r\ncluster_known_nodes:2\r\ncluster_size:1\r\n\
     cluster_current_epoch:1\r\ncluster_my_epoch:1\r\n";
 
-/// The cluster as one connection sees it.
+/// A serverless cache's topology, as the proxy reports it to one client connection.
 pub(crate) struct Topology<'a> {
     pub(crate) cache: &'a Serverless,
     /// The host name in the client's TLS handshake (SNI), which the client is known to reach and verify.
@@ -98,7 +98,7 @@ impl Topology<'_> {
         list(&[map(&[("slots", slots), ("nodes", list(&nodes))], has_maps)])
     }
 
-    /// A line of `CLUSTER NODES`.
+    /// Formats the line for the serverless cache's primary or replica in a `CLUSTER NODES` reply.
     fn line(&self, node: usize) -> String {
         let myself = if node == self.own() { "myself," } else { "" };
         let role = match node {

@@ -1,4 +1,4 @@
-//! Items from Ion.
+//! Parses DynamoDB items from Amazon Ion text.
 
 use std::collections::BTreeSet;
 use std::io;

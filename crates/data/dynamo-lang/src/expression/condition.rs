@@ -45,7 +45,7 @@ pub(crate) enum Operand {
     Size(Path),
 }
 
-/// A predicate on an item.
+/// A predicate in a DynamoDB condition expression, such as a comparison or a function call.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Test {
     /// `a = b`.
@@ -69,13 +69,13 @@ pub(crate) enum Test {
 /// One instruction of a condition's postfix program.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Step {
-    /// Pushes the predicate's result.
+    /// Evaluates the predicate, and pushes its result onto the condition's stack of Booleans.
     Test(Test),
-    /// Negates the top result.
+    /// `NOT`: negates the Boolean on top of the condition's stack.
     Not,
-    /// Replaces the top two results with their conjunction.
+    /// `AND`: replaces the top two Booleans of the condition's stack with their conjunction.
     And,
-    /// Replaces the top two results with their disjunction.
+    /// `OR`: replaces the top two Booleans of the condition's stack with their disjunction.
     Or,
 }
 

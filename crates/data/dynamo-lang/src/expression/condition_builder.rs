@@ -39,7 +39,7 @@ impl ConditionBuilder<'_> {
         self.steps.push(step);
     }
 
-    /// Adds a predicate without validating it.
+    /// Appends a predicate to the condition that is being built, without validating its operands.
     pub(crate) fn test(&mut self, test: Test) {
         self.steps.push(Step::Test(test));
     }

@@ -1,7 +1,7 @@
-//! From the tree of a condition to a `Condition`.
+//! Validates the syntax tree of a condition expression, and converts it to a `Condition`.
 //!
-//! Owns the order of checks: lexical checks first, then, from left to right and operands before their operator, names, values and
-//! operands, up to the first fault, as AWS does. Must not know what operands an operator takes.
+//! Owns the order of checks, which is AWS's. Lexical checks come first. Then names, values and operands are checked from left to
+//! right, operands before their operator, up to the first error. Must not know what operands an operator takes.
 
 use super::condition::{Condition, Operand, Step};
 use super::condition_builder::ConditionBuilder;
@@ -13,7 +13,7 @@ use super::tree::{Node, NodeId};
 use super::words::{check_nodes, check_operators};
 use crate::ValidationError;
 
-/// Parses and checks a condition of any kind.
+/// Parses and validates a DynamoDB condition expression of the given kind.
 pub(crate) fn parse(
     kind: ExpressionKind,
     text: &str,
@@ -26,7 +26,7 @@ pub(crate) fn parse(
     checked.map_err(|what| kind.error(what))
 }
 
-/// Checks the condition whose tree `parser` holds.
+/// Validates the condition expression whose syntax tree `parser` holds, and builds the `Condition`.
 pub(crate) fn check(
     parser: &Parser<'_>,
     kind: ExpressionKind,
@@ -55,7 +55,7 @@ struct Checker<'a> {
 }
 
 impl<'a> Checker<'a> {
-    /// Children are visited before their parents.
+    /// Validates and converts one syntax tree node, whose children were already visited. Returns its operand, if it is one.
     fn visit(
         &mut self,
         node: &Node,

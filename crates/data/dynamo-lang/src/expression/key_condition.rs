@@ -15,19 +15,19 @@ use crate::{AttributeValue, Path, ValidationError};
 /// The condition on the last sort key attribute.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum SortCondition {
-    /// `=`.
+    /// The sort key equals the value (`=`).
     Eq(AttributeValue),
-    /// `<`.
+    /// The sort key is less than the value (`<`).
     Lt(AttributeValue),
-    /// `<=`.
+    /// The sort key is less than or equal to the value (`<=`).
     Le(AttributeValue),
-    /// `>`.
+    /// The sort key is greater than the value (`>`).
     Gt(AttributeValue),
-    /// `>=`.
+    /// The sort key is greater than or equal to the value (`>=`).
     Ge(AttributeValue),
     /// `BETWEEN`, both bounds included.
     Between(AttributeValue, AttributeValue),
-    /// `begins_with`.
+    /// The sort key starts with the value (`begins_with`).
     BeginsWith(AttributeValue),
 }
 
@@ -55,7 +55,7 @@ pub struct KeyCondition {
     /// Equality conditions on the leading sort key attributes, in schema order. The last sort key condition is in `range`
     /// instead.
     pub range_equals: Vec<(String, AttributeValue)>,
-    /// The last sort attribute that has a condition.
+    /// The name of the last sort key attribute that has a condition, and that condition.
     pub range: Option<(String, SortCondition)>,
 }
 
@@ -224,7 +224,7 @@ fn invalid(what: &str) -> ValidationError {
     ))
 }
 
-/// The attribute and the values of one comparison.
+/// Converts one comparison of a key condition expression to its attribute's name and the condition on that attribute.
 fn sort_condition(
     test: &Test,
     condition: &Condition,

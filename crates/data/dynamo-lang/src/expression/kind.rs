@@ -1,4 +1,4 @@
-//! The kinds of expression, and how AWS begins the message about each.
+//! The kinds of DynamoDB expression, and the prefix of AWS's error messages for each kind.
 //!
 //! Owns the limit on an expression's size. Must not know what an expression means.
 

@@ -11,23 +11,23 @@ use super::tree::{Arithmetic, Comparator, Node, NodeId, RawStep, Tree};
 enum Frame {
     /// An open `(`, and whether it may contain only an operand and no condition.
     Paren { operand_only: bool },
-    /// `name(` and the arguments before the last comma.
+    /// An unclosed function call `name(`, with the arguments that are already parsed.
     Call(usize, Vec<NodeId>),
     /// `a IN (` and the operands before the last comma.
     In(NodeId, Vec<NodeId>),
-    /// `a =`.
+    /// A comparison such as `a =` that still needs its right operand.
     Compare(Comparator, NodeId),
-    /// `a BETWEEN`.
+    /// An `a BETWEEN` that still needs its lower bound.
     BetweenLow(NodeId),
-    /// `a BETWEEN b AND`.
+    /// An `a BETWEEN b AND` that still needs its upper bound.
     BetweenHigh(NodeId, NodeId),
-    /// `a +`.
+    /// A sum or difference such as `a +` that still needs its right operand.
     Arithmetic(Arithmetic, NodeId),
     /// `NOT`.
     Not,
-    /// `a AND`.
+    /// An `a AND` that still needs its right condition.
     And(NodeId),
-    /// `a OR`.
+    /// An `a OR` that still needs its right condition.
     Or(NodeId),
 }
 
@@ -41,9 +41,9 @@ enum Goal {
 /// The parser of one expression.
 #[derive(Debug)]
 pub(crate) struct Parser<'a> {
-    /// The text's tokens.
+    /// The tokens of the expression that is being parsed.
     pub(crate) tokens: Tokens<'a>,
-    /// The nodes so far.
+    /// The syntax tree's nodes that are parsed so far.
     pub(crate) tree: Tree,
     at: usize,
 }
@@ -239,8 +239,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Continues parsing after a `term` in parentheses that allow only an operand. Parentheses around a whole SET value also
-    /// allow a sum or difference.
+    /// Continues parsing after `term`, inside parentheses that may hold an operand but no condition. If the parentheses enclose the
+    /// whole value of a SET action, they may also hold a sum or difference.
     fn after_operand(&mut self, frames: &mut Vec<Frame>, term: NodeId) -> Result<After, String> {
         if self.take(Symbol::Close) {
             return self.close(term);
@@ -297,8 +297,8 @@ impl<'a> Parser<'a> {
             return Ok(After::Expect);
         }
         if !self.tree.is_condition(term) {
-            // The term is an operand and not a condition. That is valid only inside parentheses that close here, with a comparison
-            // to follow.
+            // A bare operand stands where a condition is expected. That is valid only if a closing parenthesis comes next, as in
+            // `(a) = b`.
             return match frame {
                 Some(Frame::Paren { .. }) if self.take(Symbol::Close) => self.close(term),
                 _ => Err(self.syntax_error()),
@@ -345,9 +345,9 @@ impl<'a> Parser<'a> {
 
 /// The parser's next step after a term.
 enum After {
-    /// The term was reduced into this node.
+    /// The parser has combined the term with its enclosing construct into this syntax tree node.
     Term(NodeId),
-    /// Another term must follow.
+    /// The parser must read another term next.
     Expect,
     /// The term is the complete expression.
     Done,
@@ -363,7 +363,8 @@ fn operand_only(goal: Goal, frame: Option<&Frame>) -> bool {
     }
 }
 
-/// The comparison of `left` that `token` begins.
+/// Returns the parser's stack frame for the comparison that `token` begins, with `left` as its left operand. None if `token` is no
+/// comparison operator.
 fn comparison(token: TokenKind, left: NodeId) -> Option<Frame> {
     let comparator = match token {
         TokenKind::Keyword(Keyword::Between) => return Some(Frame::BetweenLow(left)),

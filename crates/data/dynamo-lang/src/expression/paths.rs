@@ -24,7 +24,7 @@ pub(crate) fn step_into<'a>(
     }
 }
 
-/// As in `[a, b, [1]]`.
+/// Formats a document path for DynamoDB's error messages: `a.b[1]` becomes `[a, b, [1]]`.
 pub(crate) fn describe(path: &Path) -> String {
     let mut text = format!("[{}", path.attribute);
     for step in &path.steps {

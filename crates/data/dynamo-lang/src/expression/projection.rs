@@ -43,7 +43,7 @@ impl Projection {
         Projection { paths }
     }
 
-    /// The paths.
+    /// The document paths that the projection selects.
     #[must_use]
     pub fn paths(&self) -> &[Path] {
         &self.paths

@@ -34,18 +34,18 @@ impl<'a> ValueTable<'a> {
         Ok(id)
     }
 
-    /// Adds a value that no placeholder names.
+    /// Adds a constant that has no `:value` placeholder to the expression's constants, and returns its index.
     pub(crate) fn add(&mut self, value: AttributeValue) -> usize {
         self.values.push(value);
         self.values.len() - 1
     }
 
-    /// The value with this number.
+    /// The expression's constant at this index.
     pub(crate) fn get(&self, id: usize) -> &AttributeValue {
         &self.values[id]
     }
 
-    /// All values, by number.
+    /// All of the expression's constants, in index order.
     pub(crate) fn into_values(self) -> Vec<AttributeValue> {
         self.values
     }

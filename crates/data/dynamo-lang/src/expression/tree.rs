@@ -5,19 +5,19 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Where a node stands in the arena.
+/// The index of a node in an expression's syntax tree.
 pub(crate) type NodeId = usize;
 
-/// How two values are compared.
+/// A comparison operator of a DynamoDB expression.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Comparator {
     /// `=`.
     Eq,
-    /// `<>`.
+    /// Not equal: `<>`.
     Ne,
-    /// `<`.
+    /// Less than: `<`.
     Lt,
-    /// `<=`.
+    /// Less than or equal: `<=`.
     Le,
     /// `>`.
     Gt,
@@ -49,7 +49,7 @@ impl Comparator {
         }
     }
 
-    /// Whether it asks for an order, and not only for equality.
+    /// Whether this operator is `<`, `<=`, `>` or `>=`, as opposed to `=` or `<>`.
     pub(crate) fn is_ordering(self) -> bool {
         !matches!(self, Comparator::Eq | Comparator::Ne)
     }
@@ -58,9 +58,9 @@ impl Comparator {
 /// `+` or `-`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Arithmetic {
-    /// `+`.
+    /// Addition: `+`.
     Plus,
-    /// `-`.
+    /// Subtraction: `-`.
     Minus,
 }
 
@@ -77,7 +77,7 @@ impl Arithmetic {
 /// A parsed component of a document path, as a token index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RawStep {
-    /// A bare name.
+    /// An attribute name that is written literally, without a `#name` placeholder.
     Name(usize),
     /// `#name`.
     Placeholder(usize),
@@ -90,11 +90,11 @@ pub(crate) enum RawStep {
 pub(crate) enum Node {
     /// A document path.
     Path(Vec<RawStep>),
-    /// `:value`.
+    /// A `:value` placeholder.
     Value(usize),
-    /// `name(…)`; the first number is the token of the name.
+    /// A function call, `name(…)`: the token index of the function's name, and the arguments.
     Call(usize, Vec<NodeId>),
-    /// `(…)`.
+    /// A subexpression in parentheses.
     Paren(NodeId),
     /// `a = b`.
     Compare(Comparator, NodeId, NodeId),
@@ -104,33 +104,33 @@ pub(crate) enum Node {
     In(NodeId, Vec<NodeId>),
     /// `NOT a`.
     Not(NodeId),
-    /// `a AND b`.
+    /// The conjunction of two conditions: `a AND b`.
     And(NodeId, NodeId),
-    /// `a OR b`.
+    /// The disjunction of two conditions: `a OR b`.
     Or(NodeId, NodeId),
     /// `a + b`.
     Arithmetic(Arithmetic, NodeId, NodeId),
 }
 
-/// The nodes of one expression.
+/// The syntax tree of one DynamoDB expression, as a flat list of nodes.
 #[derive(Debug, Default)]
 pub(crate) struct Tree {
     nodes: Vec<Node>,
 }
 
 impl Tree {
-    /// Adds a node whose children are already in the tree.
+    /// Adds a node to the syntax tree, and returns its index. Its children must already be in the tree.
     pub(crate) fn add(&mut self, node: Node) -> NodeId {
         self.nodes.push(node);
         self.nodes.len() - 1
     }
 
-    /// How many nodes there are; they are numbered from 0.
+    /// The number of nodes in the syntax tree. Their indexes start at 0.
     pub(crate) fn len(&self) -> usize {
         self.nodes.len()
     }
 
-    /// The node.
+    /// The syntax tree's node at this index.
     pub(crate) fn node(&self, id: NodeId) -> &Node {
         &self.nodes[id]
     }
@@ -151,7 +151,8 @@ impl Tree {
         )
     }
 
-    /// Whether the node can be a condition. A function call counts as both condition and operand until its name is checked.
+    /// Whether this syntax tree node can be a condition. A function call counts as both condition and operand until its name is
+    /// checked.
     pub(crate) fn is_condition(&self, id: NodeId) -> bool {
         !matches!(
             self.nodes[self.bare(id)],

@@ -59,12 +59,12 @@ pub struct Update {
     pub(crate) legacy: bool,
 }
 
-/// The result of applying an update to an item.
+/// The result of applying a DynamoDB update expression to an item.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Updated {
-    /// The item afterwards.
+    /// The item after the update.
     pub item: Item,
-    /// Whether there is an item afterwards: removing from an item that is not there does not make one.
+    /// Whether the item exists after the update. An update that only removes or deletes does not create a missing item.
     pub stored: bool,
     /// For `UPDATED_OLD`: the old values at the changed paths, each inside its enclosing maps and lists.
     pub updated_old: Option<Item>,
@@ -96,12 +96,12 @@ impl Update {
         update_size::request_bytes(self)
     }
 
-    /// The paths that it changes, in the order of the text.
+    /// The document paths that the update changes, in the order of its expression.
     pub fn touched(&self) -> impl Iterator<Item = &Path> {
         self.actions.iter().map(Action::path)
     }
 
-    /// Every path that it changes or reads.
+    /// Every document path that the update changes or reads.
     pub fn attributes(&self) -> impl Iterator<Item = &Path> {
         let read = self.actions.iter().flat_map(|action| match action {
             Action::Set(_, steps) => steps.as_slice(),

@@ -1,7 +1,7 @@
-//! Applies updates to items.
+//! Applies DynamoDB update expressions to items.
 //!
-//! Owns the order in which an update's faults are found, and what becomes of lists. Every value is worked out from the
-//! item as it was before anything is written. Must not know of text.
+//! Owns the order in which an update's errors are found, and how updates change lists. Every new value is computed from the item as
+//! it was before the update. Must not know the expression's text.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ impl Fault {
     }
 }
 
-/// The write that one action of an update expression evaluates to.
+/// The change to one document path that results from evaluating one action of an update expression.
 #[derive(Debug)]
 enum Write {
     Put(AttributeValue),
@@ -46,7 +46,7 @@ enum Write {
     Nothing,
 }
 
-/// Carries out `update`.
+/// Applies an update expression to the item `old`. For a missing item, it starts from the attributes in `key`.
 pub(crate) fn apply(
     update: &Update,
     old: Option<&Item>,
@@ -54,7 +54,7 @@ pub(crate) fn apply(
 ) -> Result<Updated, ValidationError> {
     let before = old.unwrap_or(key);
     if old.is_none() && !makes_item(update) {
-        // AWS accepts any removal from a missing item, even with an invalid path.
+        // The item does not exist, and the update only removes things. AWS accepts that, even with an invalid document path.
         return Ok(Updated {
             item: key.clone(),
             ..Updated::default()
@@ -97,7 +97,8 @@ fn invalid_path() -> ValidationError {
     )
 }
 
-/// Reports an update's errors clause by clause, last clause first: unwritable paths, then missing attributes.
+/// Returns the first error of an update expression, checking its clauses from last to first. Within a clause, unwritable paths are
+/// reported before missing attributes.
 fn check_sections(
     update: &Update,
     before: &Item,
@@ -130,7 +131,7 @@ fn check_sections(
 enum Parent {
     /// The path's parent exists and has the right type.
     Ready,
-    /// The parent is missing.
+    /// The map or list that should contain the path's last step does not exist in the item.
     Absent,
     /// The parent exists, but is not the map or list that the last step needs.
     Wrong,
@@ -379,7 +380,7 @@ fn find_mut<'a>(
         })
 }
 
-/// Whether the update creates a missing item. An update without actions does too.
+/// Whether this update creates the item if that does not exist. It does if it has a SET or ADD action, or no action at all.
 fn makes_item(update: &Update) -> bool {
     let puts = |action: &Action| matches!(action, Action::Set(..) | Action::Add(..));
     update.actions.is_empty() || update.actions.iter().any(puts)

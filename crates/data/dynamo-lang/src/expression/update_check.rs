@@ -1,7 +1,7 @@
-//! From the text of an update to an `Update`.
+//! Parses and validates an update expression, and converts it to an `Update`.
 //!
-//! Owns its grammar and the order of its checks: lexical checks clause by clause, then the paths that are changed, then, from the
-//! last action back to the first, names and values, as AWS does. Must not know any item.
+//! Owns the expression's grammar and the order of its checks, which is AWS's. Lexical checks come first, clause by clause, and then
+//! the paths that are changed. Names and values come last, from the last action back to the first. Must not know any item.
 
 use super::condition_builder::{path_required, type_error};
 use super::kind::ExpressionKind;
@@ -39,7 +39,7 @@ impl Section {
 #[derive(Debug)]
 enum RawValue {
     Nothing,
-    /// A placeholder's token.
+    /// The token index of a `:value` placeholder.
     Placeholder(usize),
     /// The range of syntax tree nodes of a SET value: the first node, and the root, which is the last.
     Nodes(NodeId, NodeId),
@@ -250,7 +250,8 @@ fn check_set_operand(section: Section, value: &AttributeValue) -> Result<(), Str
     ))
 }
 
-/// The static properties of a SET value's syntax node, such as its type, that are known without reading an item.
+/// The compiled form of a subexpression of a SET action's value. Includes its path and its type, where those are known without
+/// reading an item.
 struct Shape {
     steps: Vec<ValueStep>,
     path: Option<Path>,
@@ -302,7 +303,7 @@ impl ValueResolver<'_, '_> {
                 combine(sign.text(), "N", left, right, ValueStep::Arithmetic(*sign))
             }
             Node::Paren(inner) => Ok(self.take(*inner)),
-            // The grammar of SET values has no conditions.
+            // The remaining kinds of syntax tree node are conditions, which cannot occur in a SET action's value.
             _ => Ok(Shape {
                 steps: Vec::new(),
                 path: None,

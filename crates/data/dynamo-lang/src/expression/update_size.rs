@@ -22,7 +22,8 @@ const MINUS_BYTES: usize = 37;
 const LIST_APPEND_BYTES: usize = 37;
 const IF_NOT_EXISTS_BYTES: usize = 39;
 
-/// The bytes that the update counts for; `AttributeUpdates` count for nothing.
+/// The size that an update expression counts against DynamoDB's item size limit. The legacy `AttributeUpdates` parameter counts as
+/// zero.
 pub(super) fn request_bytes(update: &Update) -> usize {
     if update.legacy {
         return 0;

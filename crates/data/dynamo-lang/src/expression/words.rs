@@ -16,7 +16,7 @@ const OPERATORS_MAX: usize = 300;
 /// The greatest index of a list that can be written.
 const INDEX_MAX: usize = 2_147_483_647;
 
-/// The context in which a function is allowed.
+/// The position in a DynamoDB expression where a function may be called: as a condition, as an operand, or in an update.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Place {
     Condition,
@@ -36,7 +36,8 @@ const FUNCTIONS: [(&str, usize, Place); 8] = [
     ("list_append", 2, Place::Update),
 ];
 
-/// Checks the nodes with these numbers, in the order of the text. `root` is a condition, or a SET value.
+/// Checks the attribute paths and function calls among these syntax tree nodes, in the order of the expression's text. `root` is
+/// the node of a whole condition, or of a SET action's value.
 pub(crate) fn check_nodes(
     parser: &Parser<'_>,
     kind: ExpressionKind,
@@ -63,7 +64,8 @@ pub(crate) fn check_nodes(
                     Place::Operand
                 };
                 check_function(name, place)?;
-                // For update functions, the operand count is checked later, when values are resolved.
+                // Skip the operand count of an update expression's functions. It is checked later, when value placeholders are
+                // resolved.
                 if place != Place::Update {
                     check_operand_count(name, arguments.len())?;
                 }
@@ -87,7 +89,7 @@ fn first_token(node: &Node) -> Option<usize> {
 /// Finds the nodes in positions that require a Boolean result.
 fn condition_places(tree: &Tree, nodes: Range<NodeId>, root: NodeId) -> BTreeSet<NodeId> {
     let mut places = BTreeSet::from([root]);
-    // Parents have greater numbers than their children.
+    // Visit the syntax tree from the top down: a node's id is greater than those of its children.
     for id in nodes.rev() {
         if !places.contains(&id) {
             continue;
@@ -168,7 +170,7 @@ pub(crate) fn check_operators(tree: &Tree) -> Result<(), String> {
     if count <= OPERATORS_MAX {
         return Ok(());
     }
-    // AWS's message always reports the limit plus one, whatever the real count.
+    // AWS's error message always gives the operator count as the limit plus one, whatever the real count is.
     Err(format!(
         "The expression contains too many operators; operator count: {}",
         OPERATORS_MAX + 1

@@ -40,7 +40,7 @@ impl<'de> Deserialize<'de> for WireValues {
     }
 }
 
-/// A type tag. Unknown tags are ignored, as in AWS.
+/// The type descriptor of a DynamoDB attribute value in JSON, such as `S` or `N`. Unknown descriptors are ignored, as at AWS.
 #[derive(Clone, Copy, Deserialize)]
 enum Tag {
     S,
@@ -62,7 +62,8 @@ enum Tag {
     Unknown,
 }
 
-/// AWS's error messages for a JSON value of the wrong type inside an attribute value. Observed by dynalite's tests against AWS.
+/// AWS's error messages for a JSON value of the wrong type inside a DynamoDB attribute value. The source is the tests that the
+/// dynalite emulator runs against AWS.
 struct Words {
     text: &'static str,
     number: &'static str,
@@ -289,7 +290,8 @@ impl<'de, T: DeserializeSeed<'de> + Copy> Visitor<'de> for ArrayVisitor<T> {
     }
 }
 
-/// Reads an object of values, each `level` levels deep. With `named`, the keys are attribute names and may not be empty.
+/// Deserializes a JSON object of DynamoDB attribute values, each at nesting depth `level`. With `named`, the keys are attribute
+/// names and must not be empty.
 struct FieldsSeed {
     level: usize,
     named: bool,

@@ -1,4 +1,4 @@
-//! Writing: values and items as serde's serialisers want them.
+//! Serializes DynamoDB attribute values and items with serde.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -72,7 +72,7 @@ impl Serialize for Base64<'_> {
     }
 }
 
-/// The elements of an iterator as an array.
+/// Serializes an iterator's elements as a JSON array.
 struct Each<I>(I);
 
 impl<I: Iterator<Item: Serialize> + ExactSizeIterator + Clone> Serialize for Each<I> {

@@ -19,14 +19,14 @@ pub struct LegacyCondition {
     pub values: Vec<AttributeValue>,
 }
 
-/// One entry of `Expected`, as it came.
+/// One entry of DynamoDB's legacy `Expected` parameter, before validation.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Expectation {
-    /// `ComparisonOperator`.
+    /// The `ComparisonOperator` field of the `Expected` entry.
     pub operator: Option<ComparisonOperator>,
-    /// `AttributeValueList`.
+    /// The `AttributeValueList` field of the `Expected` entry: the operands of its comparison.
     pub values: Option<Vec<AttributeValue>>,
-    /// `Value`.
+    /// The `Value` field of the `Expected` entry: the value that the attribute must have.
     pub value: Option<AttributeValue>,
     /// `Exists`.
     pub exists: Option<bool>,
@@ -63,7 +63,8 @@ impl Expectation {
         Ok(LegacyCondition { operator, values })
     }
 
-    /// Without an operator, an entry requires either a given value or an absent attribute.
+    /// Translates an `Expected` entry that has no `ComparisonOperator`. Such an entry requires either a given value or an absent
+    /// attribute.
     fn existence(&self, attribute: &str) -> Result<LegacyCondition, ValidationError> {
         let refuse = |what: String| Err(invalid(&format!("{what} for Attribute: {attribute}")));
         if self.values.is_some() {

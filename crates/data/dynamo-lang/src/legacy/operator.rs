@@ -10,13 +10,13 @@ use serde::{Deserialize, Serialize};
 use crate::expression::order;
 use crate::{AttributeValue, ValidationError};
 
-/// How the comparisons of a map are joined.
+/// The legacy request parameter `ConditionalOperator`, which joins the comparisons of `Expected`, `QueryFilter` or `ScanFilter`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConditionalOperator {
-    /// All must hold; what AWS takes if none is given.
+    /// All comparisons must hold. This is AWS's default.
     #[default]
     And,
-    /// One must hold.
+    /// At least one comparison must hold.
     Or,
 }
 
@@ -32,34 +32,34 @@ impl FromStr for ConditionalOperator {
     }
 }
 
-/// How an attribute is compared with values.
+/// The legacy `ComparisonOperator`, which compares an item's attribute with the request's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ComparisonOperator {
     /// Equal.
     Eq,
-    /// Different; also if there is no attribute.
+    /// The attribute differs from the value, or is missing.
     Ne,
-    /// Less or equal.
+    /// The attribute is less than or equal to the value.
     Le,
-    /// Less.
+    /// The attribute is less than the value.
     Lt,
-    /// Greater or equal.
+    /// The attribute is greater than or equal to the value.
     Ge,
-    /// Greater.
+    /// The attribute is greater than the value.
     Gt,
-    /// There is an attribute.
+    /// The attribute exists.
     NotNull,
-    /// There is no attribute.
+    /// The attribute is missing.
     Null,
     /// Contains a substring or element.
     Contains,
     /// Does not contain a substring or element.
     NotContains,
-    /// Begins with a prefix.
+    /// The attribute starts with the value.
     BeginsWith,
-    /// Equal to one of the values.
+    /// The attribute equals one of the values.
     In,
-    /// Between two values.
+    /// The attribute lies between the two values.
     Between,
 }
 

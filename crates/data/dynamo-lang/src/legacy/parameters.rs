@@ -1,4 +1,4 @@
-//! Which parameters go together, and `AttributesToGet`.
+//! Checks which expression and legacy parameters a DynamoDB request may combine, and translates `AttributesToGet`.
 //!
 //! Owns the messages about requests that mix expressions with legacy parameters. Must not know any operation.
 
@@ -8,20 +8,21 @@ use super::operator::invalid;
 use crate::path::check_name;
 use crate::{Path, Projection, ValidationError};
 
-/// The expression and legacy parameters that a request uses. Names are in the operation's order, which AWS's error messages follow.
+/// The expression parameters and legacy parameters that a DynamoDB request uses. Each list is in the order in which AWS's error
+/// messages for the operation name them.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ParameterUse<'a> {
     /// The parameters of this request that are no expressions, as in `["Expected", "ConditionalOperator"]`.
     pub legacy: &'a [&'a str],
     /// The expressions of this request, as in `["UpdateExpression"]`.
     pub expressions: &'a [&'a str],
-    /// The operation's expressions that take values, whether the request has them or not.
+    /// The names of the operation's expression parameters that can use `:value` placeholders, whether or not this request has them.
     pub value_expressions: &'a [&'a str],
-    /// Whether there is `ExpressionAttributeNames`.
+    /// Whether the request has `ExpressionAttributeNames`.
     pub names: bool,
-    /// Whether there is `ExpressionAttributeValues`.
+    /// Whether the request has `ExpressionAttributeValues`.
     pub values: bool,
-    /// `ConditionalOperator`.
+    /// The request's `ConditionalOperator`, if it has one.
     pub joined: Option<ConditionalOperator>,
     /// How many elements `Expected`, `QueryFilter` or `ScanFilter` has; 0 if there is none of them.
     pub joined_count: usize,

@@ -1,4 +1,4 @@
-//! SET and REMOVE of an UPDATE statement, as actions of an update.
+//! Parses the SET and REMOVE clauses of a PartiQL UPDATE statement into the actions of an update expression.
 //!
 //! Owns `set_add` and `set_delete`. Must not know the WHERE clause.
 

@@ -1,4 +1,4 @@
-//! Which keys a WHERE clause names.
+//! Plans a PartiQL statement's access path, from the keys that its WHERE clause names.
 //!
 //! Owns how a condition is split into a key condition and a residual filter. Must not know where items are.
 
@@ -18,16 +18,16 @@ const ALTERNATIVES_MAX: usize = 2_048;
 pub enum KeyPlan {
     /// Lookups by full key. In a table, each key has at most one item.
     Items {
-        /// The keys, in the order of the clause; no key stands there twice.
+        /// The primary keys to look up, in the order of the WHERE clause and without duplicates.
         keys: Vec<Item>,
         /// The residual filter for each item.
         rest: Condition,
     },
-    /// Queries by partition key.
+    /// The statement runs as one query for each partition key that its WHERE clause names.
     Partitions {
-        /// One query each.
+        /// The key condition of each query.
         queries: Vec<KeyCondition>,
-        /// The residual filter for each item.
+        /// The rest of the WHERE clause, which filters the items that the queries return.
         rest: Condition,
     },
     /// A full scan, with the entire condition as its filter.
@@ -37,9 +37,9 @@ pub enum KeyPlan {
 /// The one item that a WHERE clause names.
 #[derive(Debug, Clone, PartialEq)]
 pub struct NamedItem {
-    /// The item's full primary key.
+    /// The full primary key of the item that the WHERE clause selects.
     pub key: Item,
-    /// The residual condition on the item.
+    /// The rest of the WHERE clause, which the item must also satisfy.
     pub rest: Condition,
     /// The key attributes that the WHERE clause requires to equal two different values. The second comparison stays in the residual
     /// condition, `rest`.
@@ -49,9 +49,9 @@ pub struct NamedItem {
 /// The operators with which a single-item PartiQL statement may specify its key attributes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Naming {
-    /// By equality alone, as writes do.
+    /// Each key attribute must be compared with `=`. This applies to writes.
     Equality,
-    /// By equality, or by an IN list of one value, as reads may.
+    /// Each key attribute must be compared with `=`, or with an IN list of one value. This applies to reads.
     OneValue,
 }
 

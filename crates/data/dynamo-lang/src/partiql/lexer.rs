@@ -72,7 +72,8 @@ pub fn with_table_prefix(statement: &str, prefix: &str) -> Option<String> {
     Some([&statement[..at], prefix, &statement[at..]].concat())
 }
 
-/// The first letter from `at` on that is neither blank nor in a comment; `None` in a comment that does not end.
+/// Returns the index of the first character from `at` on that is neither white space nor part of a comment. `None` if a block
+/// comment is not closed.
 fn skip_blanks(letters: &[char], mut at: usize) -> Option<usize> {
     loop {
         let rest = &letters[at..];

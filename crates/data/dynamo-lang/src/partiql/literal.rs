@@ -11,7 +11,7 @@ use crate::{AttributeValue, Number, ValidationError};
 /// How deep a value may nest.
 const VALUE_DEPTH_MAX: usize = 32;
 
-/// Whether a literal or `?` comes, as opposed to a path or a call.
+/// Whether the next PartiQL token begins a literal or is the parameter `?`, rather than an attribute path or a function call.
 pub(super) fn is_next(cursor: &Cursor<'_>) -> bool {
     match cursor.peek() {
         Token::Text(_) | Token::Number(_) => true,
@@ -26,7 +26,7 @@ pub(super) fn is_next(cursor: &Cursor<'_>) -> bool {
     }
 }
 
-/// A literal or `?`.
+/// Parses a PartiQL literal, or the parameter placeholder `?`, into an attribute value.
 pub(super) fn value(cursor: &mut Cursor<'_>) -> Result<AttributeValue, ValidationError> {
     value_under(cursor, "root", 0)
 }

@@ -104,7 +104,7 @@ fn columns(cursor: &mut Cursor<'_>) -> Result<Option<Vec<Column>>, ValidationErr
     }
 }
 
-/// The last name of the path, with the indices behind it.
+/// The name of a PartiQL result column: the path's last attribute name, followed by its list indices.
 fn column_name(path: &Path) -> String {
     let is_name = |step: &PathStep| matches!(step, PathStep::Field(_));
     let last = path.steps.iter().rposition(is_name);

@@ -1,4 +1,4 @@
-//! Statements.
+//! Parses PartiQL statements.
 //!
 //! Owns the clauses of INSERT, UPDATE and DELETE. Must not know how a statement is run.
 
@@ -13,14 +13,14 @@ use crate::{AttributeValue, Condition, Item, Update, ValidationError};
 /// The longest statement, in characters; the API refuses longer ones before they are parsed.
 pub const STATEMENT_CHARS_MAX: usize = 8192;
 
-/// A statement, with its parameters in place.
+/// A parsed PartiQL statement, with each `?` replaced by its parameter's value.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Statement {
-    /// Reads items.
+    /// A PartiQL SELECT, which reads items.
     Select(Select),
     /// Creates an item, whose key must not exist yet.
     Insert(Insert),
-    /// Changes the item with a key; it has to be there.
+    /// A PartiQL UPDATE, which changes the item with the given key. The item must exist.
     Update(UpdateStatement),
     /// Removes the item with a key.
     Delete(Delete),
@@ -31,9 +31,9 @@ pub enum Statement {
 /// `INSERT INTO … VALUE {…}`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Insert {
-    /// The table's name.
+    /// The name of the table to insert into.
     pub table: String,
-    /// The item.
+    /// The item to insert.
     pub item: Item,
 }
 
@@ -46,18 +46,18 @@ pub struct UpdateStatement {
     pub update: Update,
     /// The WHERE clause: the key, and what else must hold.
     pub condition: Condition,
-    /// The RETURNING clause.
+    /// The item image that the UPDATE's RETURNING clause asks for, if it has one.
     pub returning: Option<Returning>,
 }
 
 /// `DELETE FROM … [WHERE …] [RETURNING …]`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Delete {
-    /// The table's name.
+    /// The name of the table to delete from.
     pub table: String,
-    /// The WHERE clause: the key, and what else must hold.
+    /// The DELETE's WHERE clause: the item's key, and any further condition on the item.
     pub condition: Condition,
-    /// The RETURNING clause.
+    /// The item image that the DELETE's RETURNING clause asks for, if it has one.
     pub returning: Option<Returning>,
 }
 
@@ -66,11 +66,11 @@ pub struct Delete {
 pub enum Returning {
     /// `ALL OLD *`.
     AllOld,
-    /// `MODIFIED OLD *`.
+    /// The modified attributes as they were before the write: `MODIFIED OLD *`.
     ModifiedOld,
-    /// `ALL NEW *`.
+    /// The whole item after the write: `ALL NEW *`.
     AllNew,
-    /// `MODIFIED NEW *`.
+    /// The modified attributes after the write: `MODIFIED NEW *`.
     ModifiedNew,
 }
 

@@ -1,6 +1,6 @@
-//! WHERE clauses, as conditions.
+//! Parses PartiQL's WHERE clauses into conditions.
 //!
-//! Owns their grammar. Must not know which attributes are keys.
+//! Owns the grammar of those clauses. Must not know which attributes are keys.
 
 use super::cursor::{Cursor, unexpected};
 use super::lexer::Token;
@@ -8,7 +8,7 @@ use super::literal;
 use crate::expression::{Comparator, ConditionBuilder, Operand, Step, Test};
 use crate::{AttributeValue, Condition, ValidationError};
 
-/// The types that IS knows, and their names on the wire.
+/// The type names that PartiQL's `IS` operator accepts, each with DynamoDB's descriptor of that type.
 const TYPES: [(&str, &str); 18] = [
     ("NULL", "NULL"),
     ("BOOL", "BOOL"),
@@ -42,13 +42,13 @@ const FUNCTIONS: [(&str, usize); 6] = [
 
 /// A parsed subexpression of a WHERE clause.
 enum Part {
-    /// Something to compare.
+    /// An operand of a comparison, as opposed to a condition.
     Operand(Operand),
     /// A Boolean subexpression, whose postfix steps are already in the condition builder.
     Condition,
 }
 
-/// The condition after WHERE.
+/// Parses the condition that follows a PartiQL statement's WHERE.
 pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Condition, ValidationError> {
     let mut builder = ConditionBuilder::default();
     or(cursor, &mut builder)?;

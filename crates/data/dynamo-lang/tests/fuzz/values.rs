@@ -64,7 +64,7 @@ const TOKENS: &[&str] = &[
     "{\"M\":{\"a\":",
 ];
 
-/// Parts of numbers.
+/// The text fragments from which the fuzzer assembles numbers.
 const DIGITS: &[&str] = &[
     "0",
     "1",
@@ -145,7 +145,7 @@ fn number_texts() -> impl Strategy<Value = String> {
     ]
 }
 
-/// The order of two numbers by their digits as they are written.
+/// Compares two decimal numbers by their text alone, as a reference for the order of parsed numbers.
 fn written_order(a: &str, b: &str) -> Ordering {
     let split = |text: &str| {
         let (negative, text) = match text.strip_prefix('-') {
@@ -167,7 +167,7 @@ fn written_order(a: &str, b: &str) -> Ordering {
     }
 }
 
-/// No text panics the codec of numbers, which keeps their order.
+/// Fuzzes DynamoDB's number type: no input text causes a panic, and parsed numbers keep their numeric order.
 pub(crate) fn numbers_are_read() {
     run((number_texts(), number_texts()), |(one, other)| {
         let (Ok(a), Ok(b)) = (one.parse::<Number>(), other.parse::<Number>()) else {

@@ -1,4 +1,4 @@
-//! One change of one item.
+//! The entries of a partition's change log, which streams and backups read.
 
 use quorate_dynamo_lang::{Item, KeySchema};
 use serde::{Deserialize, Serialize};
@@ -27,16 +27,16 @@ pub struct Change {
     /// The change's timestamp: the earliest point in time whose restore includes it.
     pub stamp_ms: u64,
     pub(crate) key: Bytes,
-    /// The item before, if there was one.
+    /// The item before the change; none if it did not exist.
     pub old: Option<Image>,
-    /// The item afterwards, if there is one.
+    /// The item after the change; none if it does not exist then.
     pub new: Option<Image>,
     /// Whether the item was deleted because it had expired.
     pub by_service: bool,
 }
 
 impl Change {
-    /// The item's key, as the store orders it.
+    /// The changed item's encoded storage key.
     #[must_use]
     pub fn row(&self) -> &[u8] {
         &self.key.0

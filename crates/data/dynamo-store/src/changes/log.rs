@@ -42,7 +42,7 @@ pub struct Taps {
     pub list: Vec<Tap>,
 }
 
-/// Identifies a stream shard. A parent's id sorts before its children's.
+/// Identifies a shard of a DynamoDB stream. A parent shard's id sorts before its children's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ShardId {
     /// When the stream shard was opened.

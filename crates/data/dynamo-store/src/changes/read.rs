@@ -13,7 +13,7 @@ use crate::partition::{Partition, Shared};
 use crate::record;
 use crate::spec::{HashRange, PartitionId, position_of};
 
-/// Maximum size of a page, as in AWS's `GetRecords`.
+/// The maximum size of one page read from a partition's change log, as in AWS's `GetRecords`.
 const PAGE_BYTES_MAX: usize = 1 << 20;
 
 /// A page of consecutive changes.

@@ -1,4 +1,4 @@
-//! Turns the items of a new table into the rows of its partitions and of its indexes' partitions.
+//! Bulk loading: converts a new table's items into the stored rows of the table's partitions and of its GSIs' partitions.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -74,8 +74,8 @@ impl Unsorted {
 pub struct Seeds {
     folder: PathBuf,
     items: Sorted,
-    /// The GSI rows derived so far, each prefixed with its index's number. They are sorted into `of_indexes` once the base table
-    /// has been read.
+    /// The GSI rows derived so far from the table's items, each prefixed with its GSI's number. Once all items are read, these rows
+    /// are sorted and moved to the field `of_indexes`.
     derived: Option<Sorter>,
     of_indexes: Sorted,
     bytes: BTreeMap<Option<u16>, u64>,
@@ -141,7 +141,7 @@ impl Seeds {
         send(parts.next).await
     }
 
-    /// Checks that every row went into some partition's bulk load.
+    /// Ends a bulk load, and checks that every sorted row was given to some partition.
     ///
     /// # Errors
     /// When partitions were left out, or read in another order.
@@ -239,8 +239,8 @@ impl LocalRows {
                 self.rows.add(row, view.row(record))?;
             }
         }
-        // Add the item collection's running size after every item. The sorter keeps only the last row of a key, which is then the
-        // total.
+        // Write the item collection's size row after every item, with the size so far. The sorter keeps only the last row of each
+        // key, so the total remains.
         let sum = record::encode(&self.collection.1);
         Ok(self.rows.add(collection, sum)?)
     }

@@ -72,7 +72,7 @@ impl UnsortedIndex {
         })
     }
 
-    /// Adds the rows of a page.
+    /// Adds the GSI rows that were derived from one page of the table's items.
     ///
     /// # Errors
     /// When the disk fails.
@@ -84,7 +84,7 @@ impl UnsortedIndex {
         Ok(())
     }
 
-    /// Finishes collecting rows, and sorts them for bulk loading.
+    /// Finishes collecting a new GSI's rows, and sorts them for bulk loading.
     ///
     /// # Errors
     /// When the disk fails.

@@ -26,7 +26,7 @@ const FREE_BYTES_MIN: u64 = 512 << 20;
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct SeedPart {
     rows: Vec<(Bytes, Bytes)>,
-    /// The bulk load's totals, in the last part only.
+    /// The totals of the partition's whole bulk load. Only its last batch has them.
     totals: Option<Totals>,
 }
 
@@ -46,7 +46,7 @@ struct Totals {
     bytes: u64,
 }
 
-/// The key by which a row of a global index is sorted.
+/// The sort key of a GSI row during a bulk load: the index's number, then the row's key.
 fn key_of_index(index: u16, key: &[u8]) -> Vec<u8> {
     [&index.to_be_bytes()[..], key].concat()
 }

@@ -66,7 +66,7 @@ impl Inner {
             // The last file may be torn. The database removes files that it has not ingested at its next start.
             return Err(error);
         }
-        // Intact files are ingested even if the bulk load is incomplete, so that their space comes back without a restart.
+        // Ingest the intact files even if the bulk load is incomplete. Their disk space can then be freed without a restart.
         self.shared.sync_ahead()?;
         files.finish()?;
         let totals = totals?;

@@ -35,7 +35,7 @@ impl Sorter {
         })
     }
 
-    /// A row replaces an earlier one with the same key.
+    /// Adds a row to the external sort. It replaces any earlier row with the same key.
     pub(super) fn add(&mut self, key: Vec<u8>, value: Vec<u8>) -> io::Result<()> {
         self.bytes += key.capacity() + value.capacity() + ROW_OVERHEAD;
         self.rows.push((key, value));

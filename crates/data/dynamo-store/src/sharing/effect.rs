@@ -22,7 +22,7 @@ pub enum ShareEffect {
     Plan(u64, Plan),
     /// Advances the partition's hybrid logical clock, and the time below which tombstones may be purged.
     Settle {
-        /// The highest hybrid logical clock that another region has reported.
+        /// The highest hybrid logical clock that another region of the global table has reported.
         clock: Time,
         /// Every region has received every write with a timestamp below this.
         horizon: Time,
@@ -31,17 +31,17 @@ pub enum ShareEffect {
     Sent(MemberId, Sequence),
     /// A peer region has acknowledged a page of its initial copy of the table.
     Copied {
-        /// The peer region's replica.
+        /// The global table replica that has acknowledged a page of its initial copy.
         to: MemberId,
-        /// The revision of the replication configuration under which the page was read.
+        /// The revision of the replication configuration under which this page of the initial copy was read.
         revision: u64,
-        /// The keys that remain to be copied.
+        /// The range of keys that the peer region's initial copy still lacks.
         rest: Option<Span>,
     },
     /// Purges these tombstones if every region has received the deletes. Also purges the replication queue rows that every region
     /// has.
     Sweep {
-        /// The keys of the tombstones.
+        /// The item keys of the tombstones to purge.
         marks: Vec<ItemKey>,
         /// After this purge, no tombstone older than this time remains.
         swept: Time,
@@ -56,7 +56,7 @@ pub enum ShareEffect {
     Accept {
         /// The Paxos ballot of the item version that the proposal modifies.
         base: Ballot,
-        /// The proposed version of the item.
+        /// The item version that the Paxos proposal would store.
         version: Version,
     },
     /// Applies this region's Paxos proposal after another region has accepted it; built by `choose`. Refused if a higher ballot was

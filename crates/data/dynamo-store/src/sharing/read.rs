@@ -1,4 +1,4 @@
-//! Reading what other regions need of a partition.
+//! Reads the data of a global table's partition that is replicated to other regions.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -77,8 +77,8 @@ impl PartitionSnapshot<'_> {
         })
     }
 
-    /// Calls `read` on the first page of keys in `span` that have a row of one of the kinds in `spaces`. The rest of `span` may lie
-    /// in the next partition.
+    /// Reads one page of a partition for cross-region replication. Calls `read` on each key in the range `span` that has a row of a
+    /// kind in `spaces`, until the page is full. The rest of `span` may lie in the next partition.
     fn page<T>(
         &self,
         spaces: &[Space],
@@ -130,7 +130,8 @@ impl PartitionSnapshot<'_> {
 impl Partition {
     pub(super) fn db_snapshot(&self) -> Result<PartitionSnapshot<'_>, StoreError> {
         let inner = &*self.inner;
-        // Check that the partition serves reads before taking the lock too: a snapshot install holds the lock for a long time.
+        // Check that the partition can serve reads before taking the lock, as well as after. A snapshot install holds the lock for
+        // a long time, and the read should fail instead of waiting.
         inner.serving()?;
         let _one = inner.applying();
         Ok(PartitionSnapshot {
@@ -173,7 +174,8 @@ impl Partition {
         Ok(page)
     }
 
-    /// A page of items, and of deletes that still have their tombstones.
+    /// Reads one page of item versions in a key range, for replication to another region. A deleted item is included while its
+    /// tombstone exists.
     ///
     /// # Errors
     /// When the key range begins in another partition, or the store failed.
@@ -207,7 +209,8 @@ impl Partition {
             })
     }
 
-    /// A page of the Paxos ballots that this region has accepted, and that another region may lack.
+    /// Reads one page of item keys, each with the highest Paxos ballot that this region has accepted for it. Another region may
+    /// lack those ballots.
     ///
     /// # Errors
     /// As `versions`.

@@ -1,10 +1,10 @@
-//! Key ranges. They mean the same in every region, whatever its partition boundaries.
+//! Ranges of a global table's item keys. A range means the same in every region, whatever that region's partition boundaries.
 
 use serde::{Deserialize, Serialize};
 
 use crate::spec::{HashRange, ItemKey};
 
-/// A non-empty key range.
+/// A non-empty range of a global table's item keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
     pub(super) from: ItemKey,
@@ -12,7 +12,7 @@ pub struct Span {
     pub(super) to: Option<ItemKey>,
 }
 
-/// One page of results from the start of a key range.
+/// One page of results from a scan of a range of item keys, with the part of the range that is still unread.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyPage<T> {
     /// The page's results, in key order.

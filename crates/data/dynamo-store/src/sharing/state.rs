@@ -12,19 +12,19 @@ use crate::spec::HashRange;
 /// How a region's replica of a global table handles local writes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stance {
-    /// Writes are not replicated to other regions.
+    /// This region's replica accepts writes, and does not replicate them to other regions.
     #[default]
     Apart,
-    /// Writes are replicated to the other regions.
+    /// This region's replica accepts writes, and replicates them to the global table's other regions.
     Open,
-    /// Writes are refused: the replica is about to be deleted.
+    /// This region's replica of the global table refuses writes, because it is about to be deleted.
     Closed,
 }
 
 /// The cross-region replication configuration that all partitions of a table follow. The default is that of a table in one region.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
-    /// This region's replica.
+    /// The member id of this region's replica of the global table.
     pub own: MemberId,
     /// The other regions' replicas.
     pub peers: BTreeSet<MemberId>,
@@ -32,16 +32,16 @@ pub struct Plan {
     pub departed: usize,
     /// Whether the table has multi-region strong consistency: a write needs a second region's vote.
     pub is_strong: bool,
-    /// Whether local writes are replicated, kept local or refused.
+    /// Whether this region's replica of the global table replicates its writes, keeps them local, or refuses them.
     pub stance: Stance,
 }
 
-/// The data that a partition still has to send to another region.
+/// A global table partition's replication progress towards one other region: the data that it still has to send there.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peer {
     /// The first entry of the replication queue that the peer region lacks.
     pub sent: Sequence,
-    /// The key range whose items and tombstones remain to be backfilled.
+    /// The key range whose items and tombstones must still be sent to the peer region in a full copy. None if no copy is under way.
     pub copy: Option<Span>,
 }
 
@@ -102,7 +102,7 @@ impl Sharing {
         !self.plan.is_strong && self.plan.stance != Stance::Closed
     }
 
-    /// Conflict resolution: whether a version from another region replaces the local one.
+    /// Resolves a global table conflict: whether an item version from another region replaces the local version `here`.
     pub(super) fn prefers(
         &self,
         stamp: Stamp,

@@ -11,7 +11,7 @@ use crate::spec::ItemKey;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct MemberId(pub u64);
 
-/// A reading of a hybrid clock: milliseconds in the upper 48 bits, a counter below them.
+/// A hybrid logical clock value: milliseconds in the upper 48 bits, and a counter in the lower 16.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Time(pub u64);
 
@@ -35,7 +35,7 @@ pub struct Stamp {
 /// A Paxos ballot: one attempt to write an item of a strongly consistent global table.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Ballot {
-    /// The Paxos round number, higher than any that the proposer had seen.
+    /// The Paxos ballot's round number. It is higher than any round that the proposing region had seen.
     pub round: u64,
     /// The regional replica that proposes this Paxos ballot.
     pub member: MemberId,
@@ -91,9 +91,9 @@ impl Version {
 /// A write in the queue for replication to other regions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Queued {
-    /// When the write was made, by this region's own clock.
+    /// When the queued write was made, by the local region's clock.
     pub at_ms: u64,
-    /// The version that the write produced.
+    /// The item version that the queued write produced.
     pub version: Version,
 }
 

@@ -91,7 +91,7 @@ fn a_prepared_transaction_holds_the_settled_moment_back_and_keeps_its_stamp() {
         }
         .encode(),
     );
-    // This write comes from a leader whose clock is behind.
+    // Simulate a write from a partition leader whose clock is behind.
     write(&partition, &set("a", 2));
     let stamps: Vec<u64> = changes(&partition)
         .iter()

@@ -1,4 +1,4 @@
-//! Writes of one item that follow each other before the first is applied.
+//! Tests of pipelined writes: several writes of one item are evaluated before the first one is applied.
 
 use super::*;
 

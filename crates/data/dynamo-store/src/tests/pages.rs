@@ -1,4 +1,4 @@
-//! Queries and scans, page by page.
+//! Tests of paginated queries and scans of a DynamoDB partition.
 
 use quorate_dynamo_lang::{AttributeValue, KeyCondition, Number, Projection, SortCondition};
 

@@ -37,7 +37,7 @@ fn a_snapshot_takes_the_place_of_what_is_there() {
         &to,
         &put(r#"{"pk":{"S":"gone"},"sk":{"N":"1"},"a":{"N":"1"},"g":{"S":"g"}}"#),
     );
-    // The bytes after the snapshot in the stream stay unread.
+    // Installing a Raft snapshot must not consume the bytes that follow it in the stream.
     bytes.extend_from_slice(b"rest");
     let mut stream = bytes.as_slice();
     to.read_snapshot(&mut stream, &mark).unwrap();
@@ -125,7 +125,7 @@ fn a_bad_snapshot_leaves_no_state_and_a_good_one_heals() {
     );
 }
 
-/// A stream that captures the on-disk state at each read.
+/// A reader of Raft snapshot bytes that copies the store's folder at each read, to capture the intermediate states on disk.
 struct Watched<'a> {
     bytes: &'a [u8],
     folder: &'a Path,

@@ -1,4 +1,4 @@
-//! Splits: nothing is lost, nothing is there twice.
+//! Tests that splitting a DynamoDB partition loses and duplicates nothing.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Single writes: conditions, limits, indexes, answers.
+//! Tests of single-item writes to a DynamoDB partition: conditions, limits, indexes and results.
 
 use quorate_dynamo_lang::AttributeValue;
 

@@ -16,7 +16,7 @@ pub(crate) struct Sandbox {
     pub(crate) mechanisms: Mechanisms,
     /// Whether the command may signal processes outside its sandbox, as far as its uid permits.
     pub(crate) signals_outside: bool,
-    /// The folders that the command may write.
+    /// The folders that the sandboxed command may write.
     pub(crate) own: Vec<PathBuf>,
     /// The node's folders that the command may read.
     pub(crate) shared: Vec<PathBuf>,

@@ -19,7 +19,7 @@ pub(super) const PROBE: &str = "--probe";
 pub(super) struct GuardArgs {
     /// User and group to become before the engine starts.
     pub(super) account: Option<(u32, u32)>,
-    /// The file to hold an exclusive lock on.
+    /// The file on which the engine's supervisor process holds an exclusive lock.
     pub(super) lock: Option<PathBuf>,
     /// The control group that the engine goes into.
     pub(super) cgroup: Option<PathBuf>,
@@ -31,7 +31,8 @@ pub(super) struct GuardArgs {
     pub(super) view: Option<MountView>,
     /// The engine's sandbox; none if it is not confined.
     pub(super) sandbox: Option<Sandbox>,
-    /// Whether to exec the command directly, without supervision. This is for commands that only print something.
+    /// Whether the supervisor process replaces itself with the command (exec) instead of supervising it. This is for commands that
+    /// only print something.
     pub(super) unwatched: bool,
     /// The engine's program and arguments.
     pub(super) command: Vec<OsString>,

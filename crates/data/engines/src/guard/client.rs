@@ -78,7 +78,7 @@ impl GuardProgram {
     }
 }
 
-/// A signal that the supervisor (guard) forwards to the engine's main process.
+/// A signal that an engine's supervisor process (guard) forwards to the engine's main process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Signal {
     /// SIGHUP: read the configuration again.
@@ -150,7 +150,7 @@ pub struct GuardedCommand<'a> {
     pub lease: Option<Deadline>,
     /// Where the output of the command goes.
     pub output: File,
-    /// The file system that the command sees.
+    /// The root file system and bind mounts with which the supervised command runs.
     pub view: MountView,
 }
 
@@ -277,11 +277,11 @@ impl GuardPipe {
 /// Why an engine's supervisor process exited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GuardExit {
-    /// The command ended by itself with this status.
+    /// The supervised command exited by itself with this exit status.
     Ended(u8),
     /// The supervised command was ended by this signal, which its supervisor did not send.
     Signaled(u8),
-    /// The lease deadline passed.
+    /// The engine's lease deadline passed without a renewal.
     LeaseLapsed,
     /// The node closed its command pipe to the engine's supervisor process.
     NodeGone,

@@ -68,7 +68,7 @@ impl LoginServer {
         })
     }
 
-    /// The port.
+    /// The loopback port on which the LDAP server for IAM logins listens.
     #[must_use]
     pub fn port(&self) -> u16 {
         self.address.port()

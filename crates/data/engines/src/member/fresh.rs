@@ -44,7 +44,8 @@ impl MemberPaths {
     pub fn discard_fresh(&self) -> Result<(), EngineError> {
         let fresh = self.fresh();
         let failed = || EngineError::io(format!("remove {}", fresh.display()));
-        // Remove `member.json` first, so that a half-deleted copy is never mistaken for a complete replacement.
+        // Remove the replacement copy's `member.json` first. That file marks the copy as complete, so a half-deleted copy must not
+        // have it.
         if fresh.exists() {
             durable::remove(&fresh.join("member.json")).map_err(failed())?;
         }

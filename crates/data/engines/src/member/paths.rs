@@ -35,7 +35,7 @@ const SOCKET_NAME: &str = ".s.PGSQL.65535";
 pub enum DataState {
     /// There is no data folder. Create one with `initdb` or a base backup.
     Missing,
-    /// A data folder that a server can start on.
+    /// The data folder is complete, so a server can start on it.
     Whole,
     /// A `pg_rewind` was interrupted, so the data must be copied afresh.
     HalfRewound,
@@ -57,7 +57,7 @@ impl MemberPaths {
         Ok(MemberPaths { folder })
     }
 
-    /// The layout that all engines' folders share.
+    /// The paths within this server's folder that are the same for every engine.
     pub fn folder(&self) -> &EngineFolder {
         &self.folder
     }
@@ -230,8 +230,8 @@ impl MemberPaths {
         }
     }
 
-    /// Removes the data folder, other copies beside it, and the socket's folder; keeps logs and
-    /// certificates. No server may run on it.
+    /// Removes a database server's data folder, the replacement and upgrade copies beside it, and its socket folder. Keeps its logs
+    /// and certificates. The server must not be running.
     ///
     /// # Errors
     /// [`EngineError::Io`].

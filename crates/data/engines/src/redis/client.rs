@@ -20,7 +20,7 @@ use tokio_rustls::TlsConnector;
 use super::info::ServerInfo;
 use crate::error::EngineError;
 
-/// How long a server may take to answer.
+/// The timeout for a Redis server's reply to a command.
 const ANSWER_WAIT: Duration = Duration::from_secs(3);
 
 /// A connection to a server, made when it is needed and again when it broke.

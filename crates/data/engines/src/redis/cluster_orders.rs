@@ -32,7 +32,7 @@ pub enum SlotOrder<'a> {
     Importing(&'a ClusterNodeId),
     /// The slot is migrating to this node.
     Migrating(&'a ClusterNodeId),
-    /// The slot belongs to this node.
+    /// The hash slot is assigned to the Redis Cluster node with this id.
     Node(&'a ClusterNodeId),
     /// The slot is neither importing nor migrating.
     Stable,

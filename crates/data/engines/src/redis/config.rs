@@ -39,7 +39,7 @@ pub struct ClusterMode {
 pub struct RedisConfig {
     /// The address on which the server listens.
     pub listen: SocketAddr,
-    /// Transit encryption.
+    /// Whether the Redis server uses TLS (encryption in transit).
     pub tls: RedisTls,
     /// The primary to replicate from; none for a primary, and in a cluster.
     pub primary: Option<SocketAddr>,

@@ -1,4 +1,4 @@
-//! Changes to how a running server listens, connects and keeps its data.
+//! Reconfigures a running Redis server: its listening port, its TLS connections, and its persistence.
 
 use std::time::{Duration, Instant};
 

@@ -35,5 +35,5 @@ pub(crate) use server::wait_ready;
 pub const AGENT_ACCOUNT: &str = "quorate";
 /// The Redis account with which replicas log in to their primary.
 pub const REPLICA_ACCOUNT: &str = "replica";
-/// The account of Sentinels.
+/// The Redis account with which Sentinels log in to the servers that they monitor.
 pub const SENTINEL_ACCOUNT: &str = "sentinel";

@@ -48,7 +48,7 @@ impl RedisPaths {
         self.folder.root()
     }
 
-    /// The server's working folder.
+    /// The Redis server's working folder, which holds its data files.
     #[must_use]
     pub fn data(&self) -> PathBuf {
         self.root().join("data")
@@ -71,7 +71,8 @@ impl RedisPaths {
         self.log_folder().join("appendonly.aof.manifest").exists()
     }
 
-    /// Whether the server of a cluster comes up as a primary.
+    /// The config epoch and slot ownership with which a Redis Cluster server would start as a primary, according to its
+    /// `nodes.conf`. None if it would not start as one.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -180,7 +181,7 @@ impl RedisPaths {
         remove_unfinished_saves(&self.data()).map_err(EngineError::io("remove unfinished saves"))
     }
 
-    /// Removes the data. No server may run on it.
+    /// Removes the Redis server's data folder. The server must not be running.
     ///
     /// # Errors
     /// [`EngineError::Io`].

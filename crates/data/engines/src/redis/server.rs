@@ -15,14 +15,14 @@ use crate::error::EngineError;
 use crate::guard::{GuardProgram, Signal};
 use crate::process::{EngineProcess, Launch, millis};
 
-/// Bounds of the backoff between readiness polls.
+/// The shortest backoff between two checks of whether a starting Redis server is ready. The next constant is the longest.
 const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
 const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// The Redis executable, OS account and supervisor program that all Redis servers of a node share.
 #[derive(Debug, Clone)]
 pub struct RedisHost {
-    /// The engine's executable.
+    /// The installed Redis or Valkey executable that the servers run.
     pub install: RedisInstall,
     /// The OS account that the server runs as.
     pub account: EngineAccount,
@@ -38,7 +38,7 @@ pub struct RedisServer {
     limits: Limits,
 }
 
-/// A started server.
+/// A started Redis or Valkey server: its process, and a client for it.
 #[derive(Debug)]
 pub struct RunningRedis {
     process: EngineProcess,

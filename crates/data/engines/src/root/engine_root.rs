@@ -86,7 +86,7 @@ impl EngineRoot {
         })
     }
 
-    /// Reads a file inside the engine's unpacked root file system.
+    /// Reads a whole file, given by its path inside the engine's unpacked root file system.
     pub(crate) fn read(&self, inside: &Path) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         File::from(self.open(inside, OFlags::RDONLY)?).read_to_end(&mut bytes)?;

@@ -40,7 +40,7 @@ pub struct MountView {
     pub(crate) root: PathBuf,
     /// Host folders that are bind-mounted at their original paths. Missing ones are skipped.
     pub(crate) visible: Vec<PathBuf>,
-    /// The host's executables that must be runnable in the process's mount namespace.
+    /// The host's executables that must be runnable in the engine's mount namespace.
     pub(crate) programs: Vec<PathBuf>,
     /// Whether the sandboxed process must be able to signal a database server that runs under another supervisor process.
     pub signals_server: bool,

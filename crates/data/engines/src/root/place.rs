@@ -23,7 +23,7 @@ fn names_in(folder: &Path) -> Vec<OsString> {
 pub struct Place(Option<EngineRoot>);
 
 impl Place {
-    /// The location of an installation inside this unpacked root file system.
+    /// The location of an engine installation that is inside the unpacked container image `root`.
     pub fn within(root: &EngineRoot) -> Place {
         Place(Some(root.clone()))
     }
@@ -95,7 +95,8 @@ impl Place {
         }
     }
 
-    /// Describes the mounts with which these executables run, with these host folders visible.
+    /// Describes the mount namespace in which this installation's `programs` run. The host folders in `visible` are mounted into
+    /// it.
     pub fn view(&self, programs: &[&Path], visible: &[&Path]) -> MountView {
         let owned = |paths: &[&Path]| paths.iter().map(|path| path.to_path_buf()).collect();
         match &self.0 {

@@ -142,8 +142,8 @@ impl EngineStore {
         })
     }
 
-    /// Creates the store's folder with mode 0700. Engines need no access: their supervisors enter the root file system before
-    /// they drop privileges.
+    /// Creates the folder of this host's added engine versions, with mode 0700. Engines need no access to it: their supervisors
+    /// enter the engine's root file system before they drop privileges.
     fn make(&self) -> io::Result<()> {
         make_open_dir(&self.folder)?;
         fs::set_permissions(&self.folder, fs::Permissions::from_mode(0o700))

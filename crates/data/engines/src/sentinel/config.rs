@@ -8,7 +8,8 @@ use super::CLIENT_ACCOUNT;
 use crate::error::EngineError;
 use crate::redis::{AGENT_ACCOUNT, RedisPaths, RedisTls, SENTINEL_ACCOUNT, quoted, tls_lines};
 
-/// Permissions of Sentinel's clients: those in Redis's documentation, and INFO; nothing that changes anything.
+/// The ACL rules for applications that query a Sentinel: the commands that Redis's documentation lists for them, and `INFO`. None
+/// of them changes anything.
 const CLIENT_PERMISSIONS: &str = "allchannels -@all +auth +client|getname +client|id +client|setname +command \
     +hello +info +ping +role +subscribe +psubscribe +unsubscribe +punsubscribe +sentinel|get-master-addr-by-name \
     +sentinel|master +sentinel|masters +sentinel|myid +sentinel|replicas +sentinel|sentinels +sentinel|slaves";
@@ -27,7 +28,7 @@ pub struct SentinelConfig {
     pub inner_password: String,
     /// The password of clients.
     pub client_password: String,
-    /// The Sentinel's starting epoch, at least as high as any in which it has voted.
+    /// The failover epoch with which the Sentinel starts. It is at least as high as any epoch in which this Sentinel has voted.
     pub epoch: u64,
 }
 

@@ -18,7 +18,7 @@ pub(crate) async fn rotation(take: impl AsyncFn(Option<Rotation>) -> Checksums) 
     runs
 }
 
-/// The tables that differ, once for each comparison that finds them.
+/// The names of the tables whose checksums differ. A name appears once for each comparison that reports it.
 pub(crate) fn different(comparisons: &[Comparison]) -> Vec<&str> {
     let names = comparisons.iter().flat_map(|one| &one.different);
     names.map(String::as_str).collect()

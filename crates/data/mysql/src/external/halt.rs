@@ -13,7 +13,7 @@ const FATAL: u16 = 1593;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Halt {
-    /// A user has changed the replication configuration.
+    /// Replication from the external source stopped because a user changed its configuration.
     Ordered,
     /// A transient error: a retry may succeed.
     Passing(u16, String),

@@ -53,10 +53,11 @@ const HOUSEKEEPING: [&str; 3] = [
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    /// A transaction begins.
+    /// A transaction from the external source's binlog begins.
     Begin,
     Run(Vec<u8>),
-    /// The next statement commits implicitly, so a crash would leave its outcome in doubt. Holds its first words.
+    /// The next replicated statement commits implicitly, so after a crash it would be unknown whether it ran. Holds the statement's
+    /// first words.
     Doubt(String),
     /// The replicated transaction is complete. Holds the source's binlog position after it.
     Commit(Place),
@@ -66,7 +67,7 @@ pub(super) enum Step {
 
 pub(super) struct Translator {
     flavour: Flavour,
-    /// The position after the last complete transaction.
+    /// The position in the source's binlog after the last complete transaction.
     place: Place,
     /// The binlog offset read so far: the end position in the last event that had one.
     read_to: u64,
@@ -75,7 +76,8 @@ pub(super) struct Translator {
     /// Whether the current binlog transaction continues until an event ends it. Otherwise it is a single statement.
     is_open: bool,
     skips: bool,
-    /// The current statement's table map events, and the ids of the tables that are not replicated.
+    /// The binlog's table map events for the current statement. `left_out` has the ids of the statement's tables that are not
+    /// replicated.
     tables: Vec<u8>,
     left_out: Vec<u64>,
     rows: Vec<u8>,
@@ -271,7 +273,7 @@ impl Translator {
         let mut fields = Fields(event.data());
         let table = fields.number(TABLE_ID_BYTES as u64)?;
         let _flags = fields.number(2)?;
-        // Rows of the `mysql` schema are not replicated: each server keeps its own.
+        // Skip row changes to tables of the `mysql` schema: the external source and this server each keep their own.
         if fields.counted(1)? == b"mysql" {
             self.left_out.push(table);
         } else {
@@ -319,7 +321,7 @@ fn first_words(query: &QueryEvent<'_>) -> String {
 
 fn check_sum(event: &Event) -> Result<(), Halt> {
     let footer = event.footer();
-    // Skip the checksum of the format description event, which the source modifies while sending it.
+    // Do not verify the checksum of the binlog's format description event: the source modifies that event while sending it.
     let is_summed = footer.get_checksum_enabled()
         && footer.get_checksum_alg() == Ok(Some(CRC32))
         && event.header().event_type_raw() != kind::FORMAT;

@@ -28,7 +28,7 @@ pub struct Source {
 }
 
 impl Source {
-    /// A source for ordinary asynchronous replication.
+    /// The settings with which a replica replicates asynchronously from the server at `address`.
     #[must_use]
     pub fn new(address: SocketAddr) -> Source {
         Source {
@@ -55,11 +55,11 @@ impl Source {
 pub struct FollowState {
     /// Whether both the receiver and the applier are running.
     pub streaming: bool,
-    /// Whether receiver and applier are both stopped, and not by an error of the applier.
+    /// Whether the replica's receiver and applier threads are both stopped, for a reason other than an applier error.
     pub is_stopped: bool,
     /// Whether the replica has applied all events that it has received.
     pub caught_up: bool,
-    /// Whole seconds since the last applied event was logged; none when that is unknown.
+    /// The whole seconds since the replica's last applied binlog event was logged; none if that is unknown.
     pub seconds: Option<u64>,
     /// The error that stops replication, if any.
     pub trouble: Option<FollowerError>,
@@ -93,7 +93,7 @@ impl FollowState {
 pub enum FollowerError {
     /// The receiver failed: the source refuses the connection, or lacks the requested binlog.
     Receiving(u32),
-    /// The applier failed on a received event.
+    /// The replica's applier thread failed on a binlog event that it had received.
     Applying(u32),
 }
 

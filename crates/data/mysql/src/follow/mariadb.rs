@@ -152,7 +152,7 @@ pub(super) async fn follow_state(
 struct SlaveStatus(Vec<Row>);
 
 impl SlaveStatus {
-    /// Reads the status; none if replication was never configured.
+    /// Runs `SHOW SLAVE STATUS` on a MariaDB server. Returns none if replication was never configured.
     async fn read(server: &RunningMysql) -> Result<Option<SlaveStatus>, EngineError> {
         let doing = "query the follower's status";
         let status = server.ask(doing, "SHOW SLAVE STATUS").await?;

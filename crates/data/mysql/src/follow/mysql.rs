@@ -182,7 +182,7 @@ pub(super) async fn follow_state(
 struct ReplicaStatus(Vec<Row>);
 
 impl ReplicaStatus {
-    /// Reads the status; none if replication was never configured.
+    /// Runs `SHOW REPLICA STATUS`; none if replication was never configured.
     async fn read(server: &RunningMysql) -> Result<Option<ReplicaStatus>, EngineError> {
         let doing = "query the follower's status";
         let status = server.ask(doing, "SHOW REPLICA STATUS").await?;

@@ -27,7 +27,7 @@ const STANDBY: MysqlRole = MysqlRole::Writer {
     pair: Pair::Answers,
 };
 
-/// A writer and its standby, in sync.
+/// A test's MariaDB primary and its standby, in sync.
 struct Servers {
     bed: Bed,
     first: Member,

@@ -70,7 +70,7 @@ impl Member {
         running
     }
 
-    /// SQL as the administrator.
+    /// Runs SQL on the test server as the administrator.
     pub(crate) fn admin(&self, sql: &str) -> Output {
         Command::new("mariadb")
             .args(["--no-defaults", "-N", "-u", "rdsadmin", "-e", sql])
@@ -112,7 +112,7 @@ pub(crate) fn hash(password: &str) -> PasswordHash {
     PasswordHash::parse(&password_hash(password)).unwrap()
 }
 
-/// A server that writes, with the master user and a table of one row.
+/// Starts a writable MariaDB test server that has the master user and a table with one row.
 pub(crate) async fn writer(bed: &Bed) -> (Member, RunningMysql) {
     let member = member(
         bed,

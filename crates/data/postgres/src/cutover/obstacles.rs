@@ -10,7 +10,7 @@ use crate::{ADMIN_DATABASE, RunningPostgres};
 
 pub(super) const BASELINE: &str = "public.blue_green_baseline";
 
-/// Catalogs whose rows change only by DDL.
+/// The PostgreSQL system catalogs whose rows change only by DDL.
 #[rustfmt::skip]
 const CATALOGS: [&str; 25] = [
     "pg_attrdef", "pg_cast", "pg_collation", "pg_constraint", "pg_conversion", "pg_default_acl", "pg_event_trigger", "pg_extension",

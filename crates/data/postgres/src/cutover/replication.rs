@@ -1,4 +1,5 @@
-//! Publications, slots and subscriptions. A subscription begins where the physical copy ended, as with `pg_createsubscriber`.
+//! The logical replication of a PostgreSQL blue/green deployment: publications, slots and subscriptions. A subscription begins at
+//! the position where green's physical copy of blue ended, as with `pg_createsubscriber`.
 
 use std::time::Duration;
 
@@ -115,9 +116,11 @@ pub(super) async fn subscribe(
     Ok((!stopped.is_empty()).then(|| format!("No changes are applied to {}. The green side's log says why: it may have been written to, or have fewer max_logical_replication_workers than databases.", stopped.join(", "))))
 }
 
-/// Statements that give a subscription to a role with the privileges of the tables' owners.
+/// The SQL that makes an ordinary role the owner of a subscription, with the privileges of the tables' owners. Empty from
+/// PostgreSQL 16 on.
 ///
-/// Before version 16, a worker runs users' triggers and constraints as the subscription's owner, so that must be no superuser.
+/// Before version 16, a logical replication worker runs users' triggers and constraints as the subscription's owner. That owner
+/// must not be a superuser.
 async fn demotion(session: &Session, subscription: &str) -> Result<String, EngineError> {
     let is_old = "SELECT '' WHERE current_setting('server_version_num')::int < 160000";
     if session.texts(is_old).await?.is_empty() {
@@ -138,8 +141,8 @@ async fn demotion(session: &Session, subscription: &str) -> Result<String, Engin
     ))
 }
 
-/// The databases whose logical replication workers have not reached a position. A worker applies all that comes before the
-/// message that it has received.
+/// Lists the databases whose logical replication workers have not yet received this WAL position. A worker that has received a
+/// message has applied everything before it.
 pub(super) async fn lagging(
     server: &RunningPostgres,
     position: &str,

@@ -1,4 +1,4 @@
-//! The administrator's sessions in users' databases.
+//! The administrator's sessions in users' PostgreSQL databases, for blue/green deployments.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_engines::EngineError;

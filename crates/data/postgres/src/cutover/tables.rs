@@ -135,7 +135,7 @@ pub(super) async fn set_sequences(
 ) -> Result<(), EngineError> {
     for of_database in sequences.chunk_by(|a, b| a.database == b.database) {
         let session = Session::open(server, &of_database[0].database).await?;
-        // Work in batches, because each sequence takes a lock.
+        // Set the sequences in batches, because each `setval` takes a lock.
         for some in of_database.chunks(500) {
             session
                 .run(&String::from_iter(some.iter().map(|it| {

@@ -19,7 +19,7 @@ pub(super) struct SlotRecord {
     pub(super) slots: Vec<RecordedSlot>,
 }
 
-/// One logical slot.
+/// One logical replication slot of a PostgreSQL primary, as saved for a failover.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct RecordedSlot {
     pub(super) name: String,

@@ -123,7 +123,7 @@ impl SlotRecorder {
 fn take_request(server: &RunningPostgres) -> io::Result<Option<PathBuf>> {
     let request = server.paths().data().join(REQUEST);
     let taken = request.with_extension("taken");
-    // A request file that an earlier, failed attempt to save the logical slots had claimed is served first.
+    // An earlier attempt to save the logical slots may have claimed a request file and then failed. Serve that request first.
     if taken.try_exists()? {
         return Ok(Some(taken));
     }

@@ -51,7 +51,7 @@ impl PostgresUpgrade {
         }
     }
 
-    /// Makes the empty database, and has a server of the later version run on it briefly with `config`.
+    /// Initializes the empty database that `pg_upgrade` fills, and briefly runs a server of the new version on it with `config`.
     ///
     /// # Errors
     /// [`EngineError::ExitedEarly`] when that server does not start; those of [`PostgresTools::initdb`].
@@ -151,8 +151,8 @@ impl PostgresUpgrade {
         command
     }
 
-    /// Runs an upgrade command while holding the lock on the folder `locked`. `tool` builds the command from the folder of the old
-    /// version's executables.
+    /// Runs a command of a major version upgrade, while holding the lock file of the server folder `locked`. `tool` is given the
+    /// folder of the old version's executables, and returns the command line.
     async fn run(
         &self,
         locked: &MemberPaths,

@@ -1,4 +1,4 @@
-//! The master user does what RDS lets it do, and becomes no superuser by it.
+//! Tests that PostgreSQL's master user has the privileges that RDS gives it, and cannot use them to become a superuser.
 
 use std::fs;
 use std::path::Path;

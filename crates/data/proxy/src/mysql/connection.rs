@@ -31,7 +31,8 @@ pub(crate) struct Connection {
     pub(super) initial_status: StatusFlags,
     /// The session variables as they were after the login. A connection reset may not restore them.
     pub(super) initial: Variables,
-    /// The SQL of `init_connect` and the proxy's init query, whose effects a connection reset undoes.
+    /// The SQL of the server's `init_connect` and of the proxy's init query. A connection reset undoes their effects, so they must
+    /// run again after it.
     pub(super) scripts: Vec<Vec<u8>>,
     /// Whether any client has used the connection. Any query may leave state, because a view can call a stored function.
     pub(super) is_used: bool,

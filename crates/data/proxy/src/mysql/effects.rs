@@ -176,7 +176,7 @@ impl Effects {
                 self.add(&["transaction_isolation", "transaction_read_only"]);
             }
             "global" | "persist" | "persist_only" => self.renews_pool = true,
-            // `autocommit` needs no tracking: each response's status flags report it.
+            // The proxy need not track `SET autocommit`: the status flags of each MySQL response report it.
             "autocommit" => {}
             "names" | "character" | "charset" | "char" | "character_set_connection" => {
                 self.add(&CHARACTER_SET)

@@ -14,9 +14,9 @@ pub(super) enum Next {
     Row,
     /// The first packet of the response to a PREPARE.
     Prepared,
-    /// A fixed number of packets of any kind.
+    /// The MySQL response continues with this many packets of any kind.
     Packets(usize),
-    /// The file that the client sends for LOAD DATA LOCAL, followed by a result.
+    /// The client sends its file for `LOAD DATA LOCAL` next, and the server then sends a result.
     File,
     Nothing,
 }

@@ -1,4 +1,4 @@
-//! Lending connections, first come first served.
+//! Lends a DB proxy's pooled server connections to clients, first come, first served.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::config::Config;
 
-/// Maximum concurrent logins. More would only slow down a newly promoted server.
+/// The most server connections that a pool opens concurrently. More would only slow down a newly promoted server.
 const CONNECTING_MAX: usize = 4;
 /// A waiting client may overtake others that arrived up to this much earlier, if reusing an idle connection saves a login.
 const OVERTAKE_WITHIN: Duration = Duration::from_millis(100);
@@ -29,7 +29,7 @@ pub(crate) struct Login {
     pub(crate) options: Vec<u8>,
 }
 
-/// A connection to a server.
+/// A DB proxy's pooled connection to a database server.
 pub(crate) trait Pooled: Send + 'static {
     /// Whether an idle connection can still be used.
     fn is_alive(&mut self) -> bool;
@@ -41,7 +41,7 @@ pub(crate) trait Pooled: Send + 'static {
 /// A pool's statistics.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Usage {
-    /// Open connections.
+    /// The number of the pool's open server connections.
     pub open: usize,
     /// Connections in use by a client.
     pub borrowed: usize,

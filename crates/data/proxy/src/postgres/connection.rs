@@ -125,7 +125,8 @@ impl Server for Connection {
         let mut cancel_key = Bytes::new();
         let mut last_row = Bytes::new();
         let mut readies = 0;
-        // Expect two ReadyForQuery messages: one for the login, and one for the query that follows it.
+        // Read until PostgreSQL's second `ReadyForQuery` message. The first ends the login, and the second ends the query that the
+        // proxy sent after it.
         while readies < 2 {
             match read(&mut peer).await? {
                 (b'E', body) => return Err(server_error(&body)),

@@ -24,7 +24,7 @@ pub(super) struct Effects {
     pub(super) deallocates: Vec<Vec<u8>>,
     pub(super) drops_statements: bool,
     pub(super) reads_sequence: bool,
-    /// Whether the pool must replace its connections, because idle ones would block the statement or miss its effect.
+    /// Whether the query requires the pool to replace its server connections, because idle ones would block it or miss its effect.
     pub(super) renews_pool: bool,
     /// Whether the query's first statement opens a transaction block.
     pub(super) begins: bool,

@@ -1,4 +1,4 @@
-//! A client's first messages: TLS, cancel requests, startup parameters, the password.
+//! The DB proxy's handling of a PostgreSQL client's first messages: TLS, cancel requests, startup parameters and the password.
 
 use std::collections::BTreeMap;
 

@@ -11,7 +11,7 @@ pub(super) const CANCEL_REQUEST: u32 = 80_877_102;
 pub(super) const SSL_REQUEST: u32 = 80_877_103;
 pub(super) const GSS_REQUEST: u32 = 80_877_104;
 
-/// The codes of authentication messages.
+/// The codes of the `Authentication` messages in PostgreSQL's wire protocol.
 pub(super) mod auth {
     pub(crate) const OK: u32 = 0;
     pub(crate) const CLEARTEXT: u32 = 3;

@@ -105,7 +105,8 @@ impl Attached<'_> {
     fn prepared(&mut self, name: &[u8], output: &mut BytesMut) -> Result<Option<Arc<Statement>>> {
         let Some(mut statement) = self.session.statements.get(name) else {
             if name.is_empty() {
-                // Close the unnamed statement, which may be left from the connection's previous client.
+                // This client has no unnamed prepared statement. Close the server's, which the connection's previous client may
+                // have left.
                 self.close(name, output);
             }
             return Ok(None);
@@ -167,7 +168,8 @@ impl Attached<'_> {
         self.progress.due.push_back(Due::Hidden);
     }
 
-    /// Records that a statement of unknown text is about to run. Outside a transaction block it may commit.
+    /// Records that the server is about to run a statement whose SQL the proxy does not know. Outside a transaction block, such a
+    /// statement may commit.
     fn note_opaque(&mut self) {
         self.progress.may_commit |= !self.progress.in_block;
     }
@@ -202,7 +204,8 @@ impl Attached<'_> {
             progress.sent_in_batch.clear();
             self.server.statements.clear();
         }
-        // DEALLOCATE needs a statement of the client's name. An empty one parses even in a failed transaction.
+        // The client's `DEALLOCATE` needs a prepared statement of that name on the server, so prepare an empty one. An empty
+        // statement parses even in a failed transaction.
         for name in &effects.deallocates {
             if self.session.statements.remove(name).is_some() {
                 self.close(name, output);

@@ -15,7 +15,8 @@ impl Attached<'_> {
     pub(super) fn on_response(&mut self, message: Message<'_>) -> Result<bool> {
         let progress = &mut *self.progress;
         if message.tag == b'E' && matches!(error_field(message.body, b'V'), b"FATAL" | b"PANIC") {
-            // Do not forward a shutdown error: the proxy's own error for the lost connection tells the client more.
+            // Do not forward the server's fatal error if it is about a shutdown. The proxy's own error for the lost connection
+            // tells the client more.
             progress.is_closed = progress.has_begun && !server_error(message.body).is_server_away();
             return Ok(progress.is_closed);
         }

@@ -1,6 +1,7 @@
-//! A client's session across connections, without I/O.
+//! The state machine of a PostgreSQL client's session in a DB proxy, across the server connections that it borrows. It does no I/O.
 //!
-//! Invariant: `due` has an entry for each ParseComplete, CloseComplete and ReadyForQuery that the server owes, in their order.
+//! Invariant: the queue `due` has one entry for each `ParseComplete`, `CloseComplete` and `ReadyForQuery` that the server has yet
+//! to send, in order.
 
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::sync::Arc;
@@ -24,7 +25,8 @@ pub(super) struct ServerState {
     pub(super) init_query: String,
     /// The server session's current settings; none if they are unknown.
     pub(super) settings: Option<Arc<Settings>>,
-    /// Whether the server has reported a changed setting since a client's settings were last restored on it.
+    /// Whether the server has sent a `ParameterStatus` message since the proxy last restored a client's settings on this
+    /// connection.
     pub(super) has_reported_settings: bool,
     /// The server's prepared statements, each with the sequence number of its Parse.
     pub(super) statements: LruCache<Digest, u64>,
@@ -84,7 +86,8 @@ pub(super) enum Due {
         serial: u64,
         name: Option<Vec<u8>>,
     },
-    /// The response to the client's Close, with the statement that it removes.
+    /// The response to a `Close` message from the client. Holds the name and the prepared statement that the message removes, if
+    /// any.
     Close(Option<(Vec<u8>, Arc<Statement>)>),
     /// The response to a Close or Parse that the proxy itself sent. It is not forwarded to the client.
     Hidden,
@@ -102,9 +105,9 @@ pub(super) enum Phase {
     Running,
     /// The proxy waits for the client, inside a transaction.
     InTransaction,
-    /// The proxy waits for the client, whose connection is pinned between transactions.
+    /// No transaction is open and the proxy waits for the client, which keeps its server connection because the session is pinned.
     Pinned,
-    /// The connection can return to the pool.
+    /// The client needs its server connection no longer, so that can return to the pool.
     Done,
     /// The client has sent Terminate, or has got the server's fatal error.
     Closed,
@@ -122,7 +125,7 @@ pub(super) struct Progress {
     pub(super) is_closed: bool,
     /// Whether a transaction was open at the last ReadyForQuery.
     pub(super) in_transaction: bool,
-    /// Whether the next statement is certain to be in a transaction block.
+    /// Whether the client's next statement is certain to run inside a transaction block (after `BEGIN`).
     pub(super) in_block: bool,
     pub(super) may_commit: bool,
     /// Whether messages of the extended protocol wait for their Sync.
@@ -134,13 +137,14 @@ pub(super) struct Progress {
     pub(super) has_unnamed: bool,
     /// The Parse sequence number at the last DEALLOCATE ALL. Statements prepared before it are gone.
     pub(super) dropped_at: u64,
-    /// The number of placeholder statements, prepared under the client's names, that the client's DEALLOCATE has yet to remove.
+    /// The number of empty statements that the proxy has prepared on the server, only so that the client's pending `DEALLOCATE`
+    /// finds their names.
     pub(super) stand_ins: usize,
     pub(super) needs_inspection: bool,
     pub(super) inspected: Settings,
     pub(super) found_pin: Option<String>,
     pub(super) fixed_pin: Option<&'static str>,
-    /// Whether the server may send more responses than the proxy's queue of expected ones (`due`) tracks.
+    /// Whether the proxy has lost track of the server's responses: more may come than its queue of expected ones (`due`) lists.
     pub(super) is_spoiled: bool,
     pub(super) renews_pool: bool,
     /// Whether to replace the pool's connections again when the transaction ends. Those opened before the commit would miss its
@@ -182,8 +186,8 @@ pub(super) struct Attached<'a> {
 }
 
 impl Attached<'_> {
-    /// Prepares a borrowed connection for this session, resetting it if needed. `is_continued`: the connection is new, or client
-    /// and connection were last used with each other.
+    /// Prepares a borrowed server connection for this client's session, and resets it if needed. `is_continued` is true if the
+    /// connection is new, or if this client and this connection were last used together.
     pub(super) fn begin(&mut self, is_continued: bool, to_server: &mut BytesMut) {
         let server = &mut *self.server;
         let settings = &self.session.settings;
@@ -195,8 +199,8 @@ impl Attached<'_> {
         }
         server.statements.clear();
         let script = server.init_query.clone();
-        // Use the cheap reset only if it changes no reported setting. It has no Sync, so its ParameterStatus messages could not
-        // be told from the client's.
+        // The cheap connection reset (`discard`) sends no `Sync`, so its `ParameterStatus` messages would look like responses to
+        // the client. Use it only if it changes no setting that the server reports.
         if has_same_settings
             && !server.has_reported_settings
             && script.is_empty()
@@ -210,8 +214,8 @@ impl Attached<'_> {
             }
             return;
         }
-        // If restoring the settings can fail, wait for its result: the client's pipelined ROLLBACK would clear the failure and
-        // run on.
+        // If restoring the session's settings can fail, hold the client's requests until it has succeeded. Otherwise a pipelined
+        // `ROLLBACK` would clear the failure, and later statements would run.
         self.progress.awaits_restoration = **settings != self.session.initial
             || !script.is_empty()
             || server
@@ -229,8 +233,8 @@ impl Attached<'_> {
         self.progress.has_unnamed = false;
     }
 
-    /// Relays all messages that are ready, in both directions. While `is_leaving`, a pipeline is held at each Sync, so that it
-    /// can change servers.
+    /// Relays all complete messages between the client and the server, in both directions. `is_leaving` says that the client must
+    /// move to another server. Its pipelined requests are then held back after each `Sync`.
     pub(super) fn step(
         &mut self,
         client: &mut Buffers,
@@ -267,7 +271,8 @@ impl Attached<'_> {
             _ if progress.is_closed => false,
             Some(Due::Inspection) => false,
             Some(Due::Restoration) if progress.awaits_restoration => false,
-            // Pipeline only one batch behind a pending DISCARD: if that fails, the server skips just the first batch.
+            // While the connection reset is pending, forward the client's messages only up to their first `Sync` or query. If the
+            // reset fails, the server skips only that far.
             Some(Due::Discard) => !matches!(progress.due.back(), Some(Due::Sync | Due::Query)),
             Some(_) => !is_leaving || progress.is_unsynced || progress.is_copying,
             None => self.phase() != Phase::Done,

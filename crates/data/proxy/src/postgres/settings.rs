@@ -91,6 +91,7 @@ pub(super) fn restoration(after_reset: &str, settings: &Settings) -> String {
             )
         }
     }));
-    // Set the isolation level explicitly: the previous client's default may be SERIALIZABLE, which a standby refuses.
+    // Set the isolation level explicitly. The connection's previous client may have made SERIALIZABLE the default, which a standby
+    // refuses.
     format!("BEGIN ISOLATION LEVEL READ COMMITTED;{RESET}{after_reset}\n;{assignments}COMMIT")
 }

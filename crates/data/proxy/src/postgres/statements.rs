@@ -25,7 +25,7 @@ pub(super) fn next_serial() -> u64 {
 pub(super) struct Statement {
     /// The digest under which servers know the prepared statement; none for the unnamed statement.
     pub(super) digest: Option<Digest>,
-    /// The query and its parameters' types, as in Parse.
+    /// The prepared statement's SQL and parameter types, encoded as in PostgreSQL's `Parse` message.
     pub(super) definition: Vec<u8>,
     pub(super) effects: Effects,
     /// The session settings that the digest covers.

@@ -15,7 +15,7 @@ pub(super) static FACTS: LazyLock<Facts> = LazyLock::new(|| {
 #[derive(Deserialize)]
 pub(super) struct Facts {
     pub(super) types: BTreeMap<String, Schema>,
-    /// Request parameters, by `api:Operation`.
+    /// The names of each AWS operation's request parameters, keyed by `api:Operation`.
     pub(super) operations: BTreeMap<String, BTreeSet<String>>,
     /// The names of the request parameters that are numbers or booleans, at any depth, by API.
     unquoted: BTreeMap<String, BTreeSet<String>>,

@@ -9,10 +9,10 @@ use super::facts::FACTS;
 use super::table::{Call, ResourceType};
 use crate::value::{fields, merge, set, take};
 
-/// The identifiers of one resource in API calls: name, id and ARN.
+/// The identifiers of a CloudFormation stack's resource in API calls: name, id and ARN.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// The name, chosen before the resource is created.
+    /// The resource's physical name, chosen before the resource is created.
     pub name: String,
     /// The id that the service assigns, for some types.
     pub id: Option<String>,

@@ -68,7 +68,8 @@ impl ResourceType {
         }
     }
 
-    /// Converts the properties that differ from the API in more than their names.
+    /// Converts those of a resource's CloudFormation properties whose structure, and not only their name, differs from the
+    /// service's API.
     fn reshape(&self, settings: &mut Value, name: &str, region: &str) -> Result<()> {
         match self.kind.as_str() {
             "AWS::DynamoDB::Table" => tables::reshape(settings)?,

@@ -10,7 +10,7 @@ use super::tables;
 use crate::error::{Result, bail};
 use crate::value::{differing, fields, is_same, is_true, items, set, take, text};
 
-/// One API call, and the resource's applied settings after it.
+/// One step of creating or changing a CloudFormation resource: an API call, and the resource's applied settings after it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Step {
     /// The API request to send; none if the resource's settings change without a call.

@@ -108,12 +108,13 @@ pub(super) struct Call {
     pub(super) call: String,
     /// The call's API, if it differs from the resource type's.
     pub(super) api: Option<String>,
-    /// The API call's request parameters. `$Path` stands for a setting, or for `name`, `id`, `arn` or `item`. The key `...` spreads
-    /// an object.
+    /// The API call's request parameters. A value `$Path` is replaced by that setting of the CloudFormation resource, or by `name`,
+    /// `id`, `arn` or `item`. The key `...` merges in an object's fields.
     pub(super) with: Value,
     /// The API call is used only if the resource has this setting.
     pub(super) when: Option<String>,
-    /// The resource's settings that this create call applies, besides those among its request parameters.
+    /// The settings of the CloudFormation resource that count as applied after this create call, besides those among its request
+    /// parameters.
     pub(super) covers: BTreeSet<String>,
     /// Whether the modify call sends all of the resource's settings, and not only the changed ones.
     pub(super) sends_all: bool,
@@ -124,18 +125,18 @@ pub(super) struct Call {
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Part {
     pub(super) setting: String,
-    /// For a list, the field that identifies an item; empty if the items are scalars.
+    /// If the resource's setting is a list: the field that identifies an item. Empty if the items are scalars.
     pub(super) each: Option<String>,
-    /// The call that applies the setting; none if it can only be set at creation.
+    /// The API call that applies this setting of a CloudFormation resource; none if it can only be set at creation.
     pub(super) set: Option<Call>,
-    /// The call to use instead of `set` when a numeric setting decreases.
+    /// The API call to use instead of `set` when this numeric setting of a CloudFormation resource decreases.
     pub(super) decrease: Option<Call>,
     pub(super) unset: Option<Call>,
     /// Whether changing the setting takes two calls: `unset`, then `set`.
     pub(super) resets: bool,
     /// Whether the API call `unset` loses data, so that it waits until the stack update can no longer roll back.
     pub(super) is_unset_late: bool,
-    /// Whether the setting must be unset before the resource is deleted.
+    /// Whether this setting must be unset before its CloudFormation resource is deleted.
     pub(super) detaches: bool,
     /// Whether the setting may refer to another service's resource, and so may be skipped.
     pub(super) is_optional: bool,

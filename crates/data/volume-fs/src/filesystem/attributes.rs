@@ -15,7 +15,7 @@ pub struct SetAttributes {
     pub mode: Option<u32>,
     /// Owner.
     pub uid: Option<u32>,
-    /// Group.
+    /// The id of the file's group.
     pub gid: Option<u32>,
     /// Length in bytes.
     pub size: Option<u64>,

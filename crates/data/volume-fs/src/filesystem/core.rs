@@ -24,13 +24,13 @@ pub struct FileSystem {
 /// The file system's space and inode usage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Statistics {
-    /// Bytes of a page.
+    /// The volume's page size in bytes.
     pub page_bytes: u64,
     /// Pages that the volume may have.
     pub pages_max: u64,
     /// Pages in use, those of metadata among them.
     pub pages_used: u64,
-    /// Files, folders and links.
+    /// The number of inodes: files, folders and links.
     pub inodes: u64,
 }
 
@@ -123,7 +123,7 @@ impl FileSystem {
         self.shared.lock().failed.clone()
     }
 
-    /// Whether it was opened for reading only.
+    /// Whether the file system was opened read-only.
     #[must_use]
     pub fn is_read_only(&self) -> bool {
         self.shared.read_only

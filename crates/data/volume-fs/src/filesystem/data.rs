@@ -1,4 +1,4 @@
-//! Reading and writing.
+//! Reads and writes the contents of files in the volume's file system.
 
 use std::time::{Duration, Instant};
 
@@ -78,7 +78,8 @@ impl FileSystem {
                 state.holds.end(ino.0);
             }
             if Holds::would_open(offset, end, page_bytes) {
-                // Write any deferred consistency point first. Otherwise back-to-back partial writes could postpone it forever.
+                // This write may be the first piece of a split `write()`, which postpones consistency points in the volume's log.
+                // Write any postponed one first, or a series of such writes could postpone it forever.
                 shared.mark_if_owed(&mut state);
             }
             while Holds::would_open(offset, end, page_bytes)

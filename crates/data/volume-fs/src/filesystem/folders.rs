@@ -4,10 +4,10 @@ use super::FileSystem;
 use crate::error::FsError;
 use crate::inode::{Attributes, Ino};
 
-/// One entry of a directory listing.
+/// One entry of a directory listing in the volume's file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listed {
-    /// The name.
+    /// The directory entry's file name.
     pub name: Vec<u8>,
     /// The attributes of the entry's inode.
     pub attributes: Attributes,
@@ -60,10 +60,10 @@ impl FileSystem {
         Ok(())
     }
 
-    /// All entries of a folder, without `.` and `..`.
+    /// Lists all entries of a directory, without `.` and `..`.
     ///
     /// # Errors
-    /// When there is no such folder.
+    /// When there is no such directory.
     pub fn entries(&self, ino: Ino) -> Result<Vec<Listed>, FsError> {
         let mut entries = Vec::new();
         self.list(ino, 2, false, |name, cookie, attributes| {

@@ -17,18 +17,18 @@ const SET_GROUP: u32 = 0o2000;
 /// The owner of a new file or folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Owner {
-    /// User.
+    /// The owner's user id.
     pub uid: u32,
-    /// Group.
+    /// The owner's group id.
     pub gid: u32,
 }
 
 /// The behaviour of a rename when the target name exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RenameHow {
-    /// Replaces the existing target.
+    /// The rename replaces the file that has the target name.
     Replace,
-    /// Fails if the target exists.
+    /// The rename fails if the target name exists.
     NoReplace,
     /// Atomically exchanges source and target.
     Exchange,

@@ -1,4 +1,4 @@
-//! `fallocate` in its kinds, and `lseek` to data and holes.
+//! The volume file system's `fallocate` modes, and `lseek` with `SEEK_DATA` and `SEEK_HOLE`.
 
 use super::FileSystem;
 use crate::error::FsError;
@@ -18,7 +18,7 @@ pub enum AllocateHow {
     PunchHole,
     /// Zeroes the range and allocates its pages. With `grow`, extends the file to the range's end.
     ZeroRange {
-        /// Whether the file grows.
+        /// Whether the file is extended to the end of the zeroed range.
         grow: bool,
     },
 }

@@ -1,4 +1,4 @@
-//! `fsync`, `fdatasync`, `sync`.
+//! Makes files durable in the volume, for `fsync`, `fdatasync` and `sync`.
 
 use quorate_volume::protocol::Lsn;
 

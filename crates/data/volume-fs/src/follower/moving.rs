@@ -18,7 +18,7 @@ use crate::overlay::{Base, Overlay};
 use crate::own_pages::Stamp;
 use crate::page_map::PageMap;
 
-/// Pages that are read at once.
+/// The number of pages read in one batch while a reader instance moves to a newer volume snapshot.
 pub(super) const BATCH_PAGES: usize = 64;
 /// The comparison of a reader's pages with the volume sleeps for this multiple of its working time, so that commits and replay go
 /// first.

@@ -27,7 +27,7 @@ pub enum FileKind {
     Log,
     /// A reader's page is redundant once the volume's page has the same version (page LSN) or a later one.
     Versioned,
-    /// A reader's page is redundant once the volume's page has the same bytes.
+    /// A reader instance's locally written page is redundant once the volume's page has the same bytes.
     Plain,
 }
 
@@ -40,7 +40,7 @@ pub enum FollowError {
     /// The reader instance's promotion has begun, so it can no longer switch to a newer volume snapshot.
     #[error("the reader is taking the volume over")]
     HandingOver,
-    /// Too many of the reader's pages have no matching block in the volume. Holds their number.
+    /// Too many of the reader instance's pages have no matching file block in the volume. The value is their count.
     #[error("{0} pages of the reader are not in the volume")]
     TooDifferent(usize),
 }

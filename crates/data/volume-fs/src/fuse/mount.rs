@@ -1,4 +1,4 @@
-//! Mounting and unmounting.
+//! Mounts and unmounts a volume's file system through FUSE.
 
 use std::fs::OpenOptions;
 use std::io;
@@ -22,7 +22,7 @@ use super::support::{DEVICE, WhyNot, supported};
 use crate::error::FsError;
 use crate::filesystem::FileSystem;
 
-/// Numbers this process's mounts.
+/// A counter that gives each FUSE mount of this process a unique number.
 static MOUNTS: AtomicU64 = AtomicU64::new(0);
 
 /// Why a file system cannot be mounted or unmounted.
@@ -37,7 +37,7 @@ pub enum MountError {
     /// The kernel refused to mount or unmount at this path.
     #[error("{0}: {1}")]
     Refused(PathBuf, io::Error),
-    /// Unmounted, but the last writes are not known to be durable.
+    /// The file system was unmounted, but its final sync failed, so the last writes may not be durable.
     #[error("after unmounting: {0}")]
     LastSync(FsError),
 }
@@ -108,7 +108,8 @@ fn config(options: &MountOptions, source: &str, read_only: bool) -> Config {
         false => SessionACL::Owner,
     };
     config.n_threads = Some(options.threads.max(1));
-    // With a descriptor for each thread, the kernel never learns that interrupts are ignored, and sends one for each signal.
+    // Share one FUSE descriptor among the threads. With one for each, the kernel never learns that we ignore interrupt requests,
+    // and sends one for each signal.
     config.clone_fd = false;
     config
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use nix::unistd::geteuid;
 
 pub(super) const DEVICE: &str = "/dev/fuse";
-/// Bit of `CAP_SYS_ADMIN` among the effective capabilities.
+/// The bit number of `CAP_SYS_ADMIN` in a Linux process's mask of effective capabilities.
 const SYS_ADMIN: u32 = 21;
 
 /// Why nothing can be mounted here, and what helps.

@@ -66,7 +66,7 @@ pub(super) fn attr(attributes: &Attributes) -> FileAttr {
     }
 }
 
-/// A negative lookup entry, which the kernel may cache.
+/// The attributes for a FUSE lookup reply which says that a name does not exist. The kernel may cache that reply.
 pub(super) fn absent() -> FileAttr {
     let never = SystemTime::UNIX_EPOCH;
     FileAttr {

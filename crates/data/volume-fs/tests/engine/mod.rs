@@ -54,7 +54,7 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    /// Starts PostgreSQL, and waits until it answers.
+    /// Starts a test PostgreSQL server on the data folder `data`, and waits until it answers.
     pub(crate) fn start(data: &Path, logs: &Path, settings: &[&str]) -> Engine {
         let port = quorate_base::reserve_loopback_port().unwrap().port();
         let log = logs.join(format!("postgres-{port}.log"));

@@ -111,7 +111,7 @@ impl Model {
         Ok(())
     }
 
-    /// Renames, and returns the node that was replaced.
+    /// Renames a file or folder in the model file system, and returns the inode that it replaced, if any.
     pub(crate) fn rename(
         &mut self,
         (parent, name): (Id, &str),

@@ -1,4 +1,4 @@
-//! RPC handlers for writers and readers.
+//! A storage node's RPC handlers for the writers and readers of Aurora volumes.
 
 use std::sync::Arc;
 

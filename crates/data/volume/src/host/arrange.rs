@@ -125,7 +125,8 @@ impl SegmentHost {
         Ok(())
     }
 
-    /// Creates an empty segment unless it exists. Returns the log position that must be synced for it.
+    /// Creates an empty segment unless it exists. Returns the position up to which the node's log must be synced for the creation
+    /// to be durable.
     pub(super) fn make(&self, segment: &SegmentId, layout: &Layout) -> Result<Position, HostError> {
         if self.store.has(segment) {
             return Ok(Position::default());

@@ -126,7 +126,8 @@ impl Cell {
         self.state.lock().expect("no holder panics")
     }
 
-    /// Queues in the store the changes that the protocol decided to persist. `records` are those of the request.
+    /// Appends to the node's log the changes that the segment's protocol state machine decided to persist. `records` are the log
+    /// records of the request being handled.
     pub(super) fn hand_over(
         &self,
         state: &mut CellState,

@@ -46,8 +46,8 @@ impl SegmentHost {
         false
     }
 
-    /// Whether a peer has coalesced up to this segment's base LSN. It queries the status, because requesting pages would pause
-    /// the peer's coalescing.
+    /// Whether this segment can be rebuilt from a peer's pages: the peer must have coalesced its log at least up to this segment's
+    /// base LSN. Only the peer's status is queried, because requesting pages would pause its coalescing.
     async fn can_fill(&self, cell: &Cell, peer: &SegmentId, place: &Place) -> bool {
         if place.node == self.own && !self.has_pages(peer) {
             return false;
@@ -139,7 +139,8 @@ impl SegmentHost {
             .call(&place.node, place.address, PULL, &question, CALL_TIMEOUT);
         let answer: Pulled = call.await.map_err(|e| SegmentError::Disk(e.to_string()))?;
         let pulled = answer?;
-        // The peer's durable LSN (VDL) may be below `base` if another segment on the peer's node served the pages.
+        // The copied pages are as of the LSN `base`. The peer's durable LSN (VDL) may be lower, if another segment on the peer's
+        // node served those pages.
         if pulled.complete.vdl < base {
             return Err(SegmentError::Behind(pulled.complete.tail));
         }

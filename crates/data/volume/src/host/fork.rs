@@ -166,7 +166,7 @@ impl SegmentHost {
         })
     }
 
-    /// Creates an empty segment, and removes the leftovers of an interrupted attempt.
+    /// Creates an empty segment to clone into, and removes the leftovers of an interrupted cloning attempt.
     async fn begin_anew(&self, segment: &SegmentId, layout: &Layout) -> Result<(), SegmentError> {
         let left = self.cell(segment).ok();
         if let Some(cell) = left {

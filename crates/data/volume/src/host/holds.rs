@@ -43,7 +43,8 @@ impl Holds {
         }
     }
 
-    /// The LSN above which records must not be coalesced, if any.
+    /// The lowest LSN after which a reader needs this volume's log records, if any. Records above it must not be coalesced into
+    /// pages.
     pub(super) fn records_from(&self, volume: &VolumeId) -> Option<Lsn> {
         let held = self.held(volume);
         let of_records = held.iter().filter(|(_, keeps)| *keeps == Keeps::Records);

@@ -48,7 +48,7 @@ impl SegmentHost {
         })
     }
 
-    /// The segment on this node that serves page reads for this one, which may keep only its log.
+    /// The segment on this node that serves page reads for `segment`. That is `segment` itself, unless it keeps only its log.
     pub(super) fn page_holder(&self, segment: &SegmentId) -> Result<Arc<Cell>, SegmentError> {
         let cell = self.cell(segment)?;
         if self.has_pages(segment) {

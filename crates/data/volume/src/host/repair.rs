@@ -23,7 +23,8 @@ impl SegmentHost {
             return Err(SegmentError::Disk(format!("page {page} is damaged")));
         };
         let _hurry = self.store.hurry();
-        // Also try the newest LSN: peers may no longer serve the damaged version's LSN, even if the page is unchanged since.
+        // Ask peers for the page as of the damaged version's LSN, and then as of the newest LSN. They may no longer serve the older
+        // LSN, even if the page has not changed since.
         let newest = cell.lock().core.coalescible(Lsn(u64::MAX));
         for at in [version, newest] {
             let Some(bytes) = self.page_of_peer(cell, page, at).await else {

@@ -12,7 +12,7 @@ use crate::protocol::Lsn;
 
 /// Minimum interval between retained VDL timestamps.
 const APART_MS: u64 = 250;
-/// Maximum retained VDL timestamps: a quarter of an hour of a busy volume.
+/// The most durable LSNs (VDLs) whose timestamps a segment retains. On a busy volume they cover about a quarter of an hour.
 const TIME_MARKS_MAX: usize = 4_096;
 
 /// The times at which one segment learned of each durable LSN (VDL), ascending.

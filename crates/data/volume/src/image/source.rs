@@ -83,7 +83,7 @@ impl PageSource {
         }
     }
 
-    /// All pages of the read view that may be non-zero.
+    /// The ranges of all pages that may be non-zero in the volume snapshot that is being copied.
     #[must_use]
     pub fn listed(&self) -> &PageRuns {
         &self.listed
@@ -108,7 +108,7 @@ impl PageSource {
         runs.map(|(_, count)| count).sum()
     }
 
-    /// Leaves out the pages before `page`.
+    /// Makes this copy of a volume skip the unread pages before `page`.
     pub fn skip_to(&mut self, page: PageId) {
         let runs = self.runs.iter().filter_map(|run| run_from(*run, page));
         self.runs = runs.collect();

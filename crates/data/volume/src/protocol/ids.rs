@@ -1,4 +1,4 @@
-//! The names of a volume's parts and of positions in its log.
+//! The id types of an Aurora volume: its pages, protection groups, segments, epochs and log positions.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ macro_rules! number {
         pub struct $name(pub $inner);
 
         impl $name {
-            /// The next value in sequence.
+            /// This number plus one.
             #[must_use]
             pub fn next(self) -> $name {
                 $name(self.0 + 1)
@@ -34,7 +34,7 @@ number!(
     u64
 );
 number!(
-    /// A page of a volume, counted from 0.
+    /// The number of a volume's page, counted from 0.
     PageId,
     u64
 );
@@ -49,7 +49,7 @@ number!(
     u64
 );
 number!(
-    /// Raised by each change of a protection group's segments.
+    /// The version of a protection group's set of segments, incremented by each change of that set.
     MembershipEpoch,
     u64
 );
@@ -67,7 +67,7 @@ impl fmt::Display for VolumeId {
 /// One of the copies of a protection group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SegmentId {
-    /// The volume.
+    /// The volume that the segment belongs to.
     pub volume: VolumeId,
     /// The protection group.
     pub group: GroupIndex,

@@ -18,7 +18,7 @@ pub struct WriterEpochs {
 pub struct Complete {
     /// The volume durable LSN (VDL).
     pub vdl: Lsn,
-    /// The protection group's last record at or below `vdl`.
+    /// The LSN of the protection group's last log record at or below the volume durable LSN, `vdl`.
     pub tail: Lsn,
 }
 
@@ -42,7 +42,8 @@ pub struct Sealed {
     pub scl: Lsn,
     /// The history of log truncations that the segment has adopted.
     pub history: CutHistory,
-    /// The durable LSN (VDL) that a writer last announced, with the group's last record at or below it.
+    /// The volume durable LSN (VDL) that a writer last announced to the segment, with the protection group's last record at or
+    /// below it.
     pub complete: Complete,
     /// The headers of the segment's records above `complete.vdl`, in the order of LSNs, also beyond gaps.
     pub headers: Vec<RecordHeader>,
@@ -51,7 +52,7 @@ pub struct Sealed {
 /// A request that a segment adopt a new writer's log truncations. It also gives the end of the group's log after them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adopt {
-    /// The epochs of the writer that sends its log truncations.
+    /// The writer epoch and membership epoch of the writer that asks the segment to adopt its log truncations.
     pub epochs: WriterEpochs,
     /// All log truncations, ending with the sending writer's own.
     pub history: CutHistory,

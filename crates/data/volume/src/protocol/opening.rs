@@ -71,7 +71,7 @@ pub struct Found {
     pub history: CutHistory,
     /// The durable LSN: the last consistency point before the first missing record.
     pub vdl: Lsn,
-    /// Each group's last record at or below `vdl`.
+    /// The LSN of each protection group's last log record at or below the durable LSN `vdl`.
     pub tails: BTreeMap<GroupIndex, Lsn>,
 }
 
@@ -101,7 +101,7 @@ impl Opening {
         }
     }
 
-    /// The outstanding request for each segment that has not answered yet.
+    /// The requests that the volume's recovery must still send, each with its segment's protection group and copy number.
     #[must_use]
     pub fn wanted(&self) -> Vec<(GroupIndex, u32, Wanted)> {
         let of_group = |(index, group): (&GroupIndex, &Group)| {

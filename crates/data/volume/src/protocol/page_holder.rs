@@ -36,7 +36,7 @@ pub enum PagesDuty {
     Coalesce,
     /// The segment keeps no pages. It drops the records that this other segment on its node has already applied to pages.
     RelyOn(Sibling),
-    /// Copy pages from a peer: no segment of this node has any.
+    /// The segment must copy its pages from a peer, because no segment on this node has any.
     Fetch,
     /// Wait: another segment on this node is copying the pages from a peer.
     Wait,

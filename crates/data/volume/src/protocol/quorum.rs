@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Lsn, MembershipEpoch};
 
-/// Segments of a protection group.
+/// The number of segments (copies) in a protection group.
 pub const COPIES: usize = 6;
 /// Segments that must have a record on disk before it counts as written.
 pub const WRITE_QUORUM: usize = 4;
@@ -24,7 +24,7 @@ const _: () = assert!(
 );
 const _: () = assert!(WRITE_QUORUM * 2 > COPIES, "two writes meet");
 
-/// The copies of a protection group that count towards its quorums.
+/// The membership of a protection group: the copies (segments) that count towards its read and write quorums.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
     /// The version of the set of copies, raised by each change to it.
@@ -102,7 +102,8 @@ impl Membership {
         })
     }
 
-    /// Ends a copy's replacement: with `keep_new` the new copy stays, else the suspect one. None when no change is under way.
+    /// Returns the protection group's membership after the replacement of one copy has ended. With `keep_new` the new copy stays,
+    /// and otherwise the one that it was to replace. None if no replacement is under way.
     #[must_use]
     pub fn settled(&self, keep_new: bool) -> Option<Membership> {
         let [old, new] = &self.sets[..] else {
@@ -147,7 +148,7 @@ mod tests {
                 assert!(writes.iter().all(|o| !o.is_disjoint(w)), "{m:?} {w:?}");
             }
         }
-        // The write quorums of consecutive memberships must intersect.
+        // Any write quorum before a membership change must share a copy with any write quorum after it.
         for (a, b) in [(0, 1), (1, 2), (1, 3)] {
             let all = subsets(&steps[1].copies());
             for w in all.iter().filter(|s| steps[a].is_write_quorum(s)) {
@@ -172,7 +173,8 @@ mod tests {
             Lsn(6)
         );
         let both = m.doubled(0, 6).unwrap();
-        // The replacement copy has no records. Without the copy that it replaces, only three have any, which is no write quorum.
+        // Copy 6 replaces copy 0, and has no records. The new set of copies therefore has them on only three copies, which is no
+        // write quorum.
         assert_eq!(
             both.reached_by_write_quorum(&reached(&[9, 8, 7, 6])),
             Lsn(0)

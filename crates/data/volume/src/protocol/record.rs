@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Compressed, Lsn, PageId, VolumeEpoch};
 
-/// Smaller changes gain nothing from compression.
+/// The size from which a log record's page change is compressed. Smaller changes gain nothing from compression.
 const COMPRESSED_FROM_BYTES: usize = 128;
 
 /// A log record: its position and its change to one page.
@@ -54,7 +54,7 @@ pub enum Change {
 pub struct Span {
     /// The byte range's offset in the page.
     pub offset: u32,
-    /// The bytes.
+    /// The new content of the page's byte range.
     pub bytes: Bytes,
 }
 

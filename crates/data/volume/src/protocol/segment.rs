@@ -22,7 +22,7 @@ use super::{CutHistory, Lsn, MembershipEpoch, RecordHeader, VolumeEpoch};
 pub struct SegmentState {
     /// The highest writer epoch promised. The segment rejects records of lower epochs.
     pub promised: VolumeEpoch,
-    /// The log truncations of past recoveries.
+    /// The log truncations that past recoveries of the volume decided, as far as this segment has adopted them.
     pub history: CutHistory,
     /// Requests with an older membership epoch are rejected.
     pub membership: MembershipEpoch,
@@ -34,12 +34,12 @@ pub struct SegmentState {
 /// The changes that a segment must persist before it responds to a request.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Stored {
-    /// Whether `Segment::state` has changed.
+    /// Whether the segment's persistent state (`Segment::state`) has changed, and must be stored.
     pub state: bool,
     /// Log truncations to apply. For each pair, drop the stored records above the LSN whose epoch is lower. A later recovery may
     /// make some valid again.
     pub discard: Vec<(Lsn, VolumeEpoch)>,
-    /// The indices of the message's records that must be stored.
+    /// The log records that the segment must store, as indices into the message that brought them.
     pub records: Vec<usize>,
 }
 
@@ -299,7 +299,8 @@ impl Segment {
             stored.discard.extend(new.map(|cut| (cut.at, cut.epoch)));
             self.relink();
         }
-        // Records that the segment learned of before this newer list of log truncations may have been truncated.
+        // Recompute the known end of the protection group's log. The newly adopted truncations may have removed records that the
+        // segment had heard of.
         let last = self.held.keys().next_back().copied();
         self.tail = self.state.complete.tail.max(last.unwrap_or_default());
     }

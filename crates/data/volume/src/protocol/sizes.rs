@@ -23,7 +23,7 @@ pub struct GroupSizes {
     pub larger_from: Option<GroupIndex>,
 }
 
-/// A series of consecutive protection groups that have the same size.
+/// A series of a volume's consecutive protection groups that have the same size.
 struct Tier {
     first_group: u64,
     first_page: u64,

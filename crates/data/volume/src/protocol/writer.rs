@@ -205,7 +205,8 @@ impl Writer {
         Ok((index, header))
     }
 
-    /// Records a copy's acknowledged position (SCL). True if the volume's durable LSN advances.
+    /// Records the segment complete LSN (SCL) that one copy of a protection group has acknowledged. Returns true if the volume
+    /// durable LSN advances.
     pub fn reached(&mut self, index: GroupIndex, copy: u32, scl: Lsn) -> bool {
         let Some(group) = self.groups.get_mut(&index) else {
             return false;
@@ -299,7 +300,7 @@ impl Writer {
         group.map_or(Lsn(0), |group| group.complete)
     }
 
-    /// The LSN that all copies in the group's membership have reached.
+    /// The lowest LSN that any copy in the protection group's membership has acknowledged. Every copy has the log up to it.
     #[must_use]
     pub fn all_have(&self, index: GroupIndex) -> Lsn {
         let Some(group) = self.groups.get(&index) else {

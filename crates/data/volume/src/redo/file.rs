@@ -37,7 +37,7 @@ pub enum RedoError {
     /// The file cannot be read or written.
     #[error("a file of the log: {0}")]
     Io(#[from] io::Error),
-    /// The file is corrupt.
+    /// The archived redo log file is corrupt.
     #[error("a file of the log is damaged: {0}")]
     Damaged(&'static str),
     /// The file has a newer, unknown format version.
@@ -52,7 +52,7 @@ pub struct RedoHeader {
     pub volume: VolumeId,
     /// Bytes of a page.
     pub page_bytes: u32,
-    /// Pages of a protection group.
+    /// The number of pages in one of the volume's protection groups.
     pub pages_per_group: u64,
     /// The file's sequence number in the archived log.
     pub number: u64,

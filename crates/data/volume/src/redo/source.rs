@@ -41,17 +41,17 @@ pub struct RedoSource {
 struct Holder {
     segment: SegmentId,
     place: Place,
-    /// The protection group's last durable record.
+    /// The LSN of the protection group's last log record at or below the volume durable LSN.
     tail: Lsn,
 }
 
-/// The log's durable point, as the segments report it.
+/// How far a volume's log is durable according to its segments, and the segments that have it up to there.
 #[derive(Debug, Clone)]
 pub struct Complete {
     /// The volume durable LSN (VDL).
     pub vdl: Lsn,
-    /// An upper bound on the LSNs acknowledged before the segments were asked; none when three segments of some group did not
-    /// answer.
+    /// An upper bound on the LSNs that were acknowledged before the segments were queried. None if some protection group had no
+    /// read quorum of three responding segments.
     pub bound: Option<Lsn>,
     holders: BTreeMap<GroupIndex, Vec<Holder>>,
 }
@@ -78,7 +78,7 @@ impl RedoSource {
             .await;
     }
 
-    /// Stops the segments from retaining log records for this reader.
+    /// Releases the log records that the segments retain for this reader of the volume's log.
     pub async fn let_go(&self) {
         self.finder.hold(None, &BTreeSet::new()).await;
     }
@@ -228,8 +228,8 @@ impl RedoReading<'_> {
         Ok(entries)
     }
 
-    /// Fetches more records for each protection group that has none buffered. If none arrive, starts over for all groups with other
-    /// segments.
+    /// Fetches more log records for each protection group that has none buffered. If none arrive, fetches all groups' records anew
+    /// from other segments.
     async fn ask(&mut self) -> Result<(), ReadError> {
         let mut came = false;
         for (group, holders) in &self.complete.holders {

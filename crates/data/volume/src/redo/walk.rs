@@ -13,7 +13,7 @@ pub(super) struct Walk {
     at: Lsn,
     to: Lsn,
     history: CutHistory,
-    /// The buffered records that are not yet merged, by group, ascending.
+    /// Each protection group's buffered log records that are not yet merged, in LSN order.
     ahead: BTreeMap<GroupIndex, VecDeque<Record>>,
 }
 
@@ -21,9 +21,9 @@ pub(super) struct Walk {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Record(Record),
-    /// The next record in LSN order has not been received.
+    /// The merge of the protection groups' logs cannot advance: the record with the next LSN has not been received.
     Missing,
-    /// The merge has reached its end LSN.
+    /// The merge of the protection groups' logs has reached its end LSN.
     End,
 }
 
@@ -39,7 +39,7 @@ impl Walk {
         }
     }
 
-    /// The LSN merged so far.
+    /// The LSN up to which the protection groups' logs have been merged.
     pub(super) fn at(&self) -> Lsn {
         self.at
     }

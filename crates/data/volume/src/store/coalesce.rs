@@ -1,4 +1,4 @@
-//! Applying records to pages.
+//! Coalescing: applies a segment's log records to its stored pages.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -273,7 +273,8 @@ impl SegmentStore {
     }
 }
 
-/// Applies these records to the base image `under`. A compressed image goes into its file as it came from the writer.
+/// Applies log records to the page image `under`, and returns the compressed result. A lone record that is already a compressed
+/// page image is returned unchanged.
 fn result_of(
     segment: &Segment,
     under: &[u8],

@@ -74,8 +74,8 @@ impl SegmentStore {
         self.commit(pages, coalesced_to, oldest)
     }
 
-    /// The LSN under which a peer's page as of `at` may replace a damaged version. None if a later version is stored. Blocks on
-    /// disks.
+    /// The LSN under which to store a peer's copy of a page as of `at`, to repair the damaged version. None if a later version of
+    /// the page is stored. Blocks on disk I/O.
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.
@@ -338,7 +338,7 @@ impl SegmentStore {
             .poison_on_error(self.inner.pages.reclaim(&mut || pace.rest()))
     }
 
-    /// Frees the space of dropped segments.
+    /// Removes the stored pages of deleted segments, to free their disk space.
     pub(super) fn remove_dropped(&self) -> Result<(), StoreError> {
         let dropped: Vec<Arc<Segment>> = std::mem::take(&mut *self.dropped());
         if dropped.is_empty() {

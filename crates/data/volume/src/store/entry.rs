@@ -4,24 +4,24 @@ use bytes::Bytes;
 
 use crate::protocol::{Lsn, Record, RecordHeader, SegmentId, VolumeEpoch};
 
-/// An entry of the store's log.
+/// An entry of the node's log, which all segments in its store share.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entry {
     /// Creates an empty segment.
     Create {
         /// The segment's id.
         segment: SegmentId,
-        /// Bytes of its pages.
+        /// The segment's page size in bytes.
         page_bytes: u32,
     },
     /// A log record of a segment. It replaces any record with the same LSN, and is ignored at or below the segment's coalesced LSN.
     Record {
         /// The segment's id.
         segment: SegmentId,
-        /// The record.
+        /// The volume's log record to append to the segment.
         record: Record,
     },
-    /// The segment's protocol state, which replaces the previous one. It also clears the reported [`Damage`].
+    /// Stores a segment's protocol state, in place of the previous one. This entry also clears the segment's reported [`Damage`].
     State {
         /// The segment's id.
         segment: SegmentId,
@@ -39,7 +39,7 @@ pub enum Entry {
     },
     /// Deletes the segment with all its data.
     Drop {
-        /// The segment's id.
+        /// The id of the segment to delete.
         segment: SegmentId,
     },
 }
@@ -53,13 +53,13 @@ pub struct Position(pub(super) u64);
 pub struct FoundSegment {
     /// The segment's id.
     pub segment: SegmentId,
-    /// Bytes of its pages.
+    /// The segment's page size in bytes.
     pub page_bytes: u32,
     /// The segment's most recently stored protocol state, encoded.
     pub state: Option<Bytes>,
     /// The LSN up to which the pages are current, by coalescing or by a rebuild. The next record's `previous` equals it.
     pub coalesced_to: Lsn,
-    /// The lowest LSN that can be read.
+    /// The lowest LSN at which the segment's pages can be read.
     pub oldest: Lsn,
     /// The headers of the records above `coalesced_to`, in LSN order. There may be gaps between them.
     pub headers: Vec<RecordHeader>,
@@ -72,13 +72,14 @@ pub struct FoundSegment {
 pub struct Damage {
     /// The highest LSN appended before the corruption. The segment's later log records are dropped.
     pub intact_to: Lsn,
-    /// A [`Entry::Discard`] may be among what was lost: the surviving records may include truncated ones.
+    /// Whether the corruption may have destroyed a log truncation ([`Entry::Discard`]). The surviving records may then include
+    /// truncated ones.
     pub discards_lost: bool,
     /// Whether the segment's protocol state may be missing, or older than the last one synced.
     pub state_lost: bool,
 }
 
-/// How many bytes a segment takes.
+/// The storage that one segment's log records and pages take.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Usage {
     /// Bytes of the log records that are not yet applied to pages.
@@ -89,10 +90,10 @@ pub struct Usage {
     pub page_bytes: u64,
 }
 
-/// The LSN range that a segment covers.
+/// The LSNs that bound a segment's stored log records and readable pages.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Extent {
-    /// The lowest LSN that can be read.
+    /// The lowest LSN at which the segment's pages can be read.
     pub oldest: Lsn,
     /// The log still has all of the segment's records above this LSN.
     pub records_above: Lsn,
@@ -102,7 +103,7 @@ pub struct Extent {
     pub last: Lsn,
 }
 
-/// The result of a request for the records after an LSN.
+/// The result of asking a segment for its log records after an LSN.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Following {
     /// The records after the requested LSN, in LSN order; empty if there are none.

@@ -22,7 +22,7 @@ pub enum StoreError {
     Version {
         /// The kind of file or row that has the unknown format version.
         what: &'static str,
-        /// The unknown format version.
+        /// The format version found on disk, which this build cannot read.
         version: u32,
     },
     /// The segment is not in this store.
@@ -40,9 +40,9 @@ pub enum StoreError {
     /// The read's LSN is too old: page versions below `oldest` are no longer kept.
     #[error("LSN {at} is no longer kept; the oldest readable LSN is {oldest}")]
     TooOld {
-        /// The requested LSN.
+        /// The LSN as of which the page was requested.
         at: Lsn,
-        /// The lowest LSN that can be read.
+        /// The lowest LSN at which the segment's pages can still be read.
         oldest: Lsn,
     },
     /// A page fails its checksum. Fetch it from a peer, and store it with [`super::SegmentStore::put_page`].
@@ -50,12 +50,12 @@ pub enum StoreError {
     BadPage {
         /// The segment's id.
         segment: SegmentId,
-        /// The page.
+        /// The page that fails its checksum.
         page: PageId,
         /// The LSN of the corrupt page version.
         version: Lsn,
     },
-    /// A log record fails its checksum. Fetch it from a peer, and append it again.
+    /// A segment's log record fails its checksum. The caller should fetch it from a peer segment, and append it again.
     #[error("the record of LSN {lsn} of {segment} is damaged in the log")]
     BadRecord {
         /// The segment's id.

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 pub struct Faults {
     syncs_fail: AtomicBool,
     writes_fail: AtomicBool,
-    /// The steps of a log truncation that still run before an injected failure; 0 for no failure.
+    /// A countdown of a log truncation's steps until an injected failure; 0 if no failure is injected.
     steps_left: AtomicU32,
 }
 

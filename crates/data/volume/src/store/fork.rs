@@ -166,7 +166,7 @@ impl SegmentStore {
             let index = segment.index();
             (index.coalesced_to, index.kept())
         };
-        // A zero page must mask the versions in deeper layers.
+        // If deeper copy-on-write layers remain, an all-zero page must be kept, to mask its older versions there.
         let hides = layers.below.len() > 1;
         let mut pages = self.page_batch(segment);
         let mut seen = 0;

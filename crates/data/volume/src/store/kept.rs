@@ -11,7 +11,7 @@ pub struct Keep {
     pub points: Vec<Lsn>,
 }
 
-/// The LSNs at which a segment can be read.
+/// The LSNs at which a volume segment's pages can still be read.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Kept {
     /// The segment can be read at any LSN from this one on.

@@ -37,8 +37,8 @@ pub(super) struct Layers {
     pub(super) own: u32,
     /// The read-only copy-on-write layers that the segment shares or once shared with clones, in search order.
     pub(super) below: Vec<u32>,
-    /// The pages of each small layer in `below`, in order. Each clone adds a layer to its source, and most have few pages:
-    /// with these lists, a read passes them without a search of the index.
+    /// The sorted page ids of each small read-only layer in `below`. Each clone adds a layer to its source, and most layers have
+    /// few pages. These lists let a read skip such layers without searching the index.
     #[serde(skip)]
     listed: OnceLock<Vec<Option<Vec<PageId>>>>,
 }
@@ -66,7 +66,7 @@ impl Layers {
         Layers::new(self.own, self.below.iter().skip(1).copied().collect())
     }
 
-    /// Whether the stack of layers has reached its maximum depth.
+    /// Whether the segment's stack of copy-on-write layers has reached its maximum depth.
     pub(super) fn is_deep(&self) -> bool {
         self.below.len() >= DEPTH_MAX
     }

@@ -1,4 +1,4 @@
-//! Which pages a segment has.
+//! Lists the pages that a volume segment stores, and checks which may have changed since an LSN.
 
 use std::collections::BTreeSet;
 
@@ -56,7 +56,7 @@ impl SegmentStore {
                 .progress
                 .poison_on_error(self.inner.pages.newest_in(&layers, page, at))?;
             check_age(&segment, at)?;
-            // A page without any version counts as changed: it may have been zeroed, which leaves no trace.
+            // A page without any stored version counts as changed: zeroing a page may leave no trace in the store.
             let last = waiting.max(stored.map(|stored| stored.version.lsn));
             Ok(is_unmoved(&segment, &layers).then(|| last.is_none_or(|last| last > since)))
         })

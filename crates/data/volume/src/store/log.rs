@@ -33,7 +33,7 @@ pub(super) struct Queue {
     buffer: Vec<u8>,
     /// The log position at which the write buffer's first byte will be written.
     base: u64,
-    /// The number that the next segment created in this store gets.
+    /// The store-local number that the next segment created on this node gets.
     pub(super) next_number: u32,
     stopping: bool,
     /// The number of [`Gathering`] guards, which delay the writer thread so that appends share one fsync.
@@ -89,7 +89,7 @@ pub(super) struct RunningLog {
     thread: Option<JoinHandle<()>>,
 }
 
-/// The file and position at which the log's writer resumes after startup.
+/// The log file, and the position in it, at which the segment store resumes appending after startup.
 pub(super) struct Tail {
     pub(super) file: Arc<File>,
     pub(super) start: u64,
@@ -178,8 +178,8 @@ impl Log {
     }
 }
 
-/// Appends do not wake the log's writer until this is dropped. Otherwise a commit's second segment could miss the batch of the
-/// first, and wait for a second sync.
+/// A guard that batches appends to the node's log: they do not wake the writer thread until it is dropped. Without it, a commit to
+/// two segments on this node could be split over two batches, and wait for two fsyncs.
 pub(crate) struct Gathering<'a>(&'a Log);
 
 impl Gathering<'_> {

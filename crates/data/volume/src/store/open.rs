@@ -75,7 +75,7 @@ impl SegmentStore {
     }
 }
 
-/// Returns the log's end, its replayed state, and whether any of it is damaged.
+/// Replays the segment store's log at startup. Returns the log's end, the replayed state, and whether any of the log is damaged.
 pub(super) fn read_log(files: &LogFiles) -> Result<(Tail, Replayed, bool), StoreError> {
     let mut tail = seal_tail(files)?;
     let mut replayed = replay(files, tail.end, &Restarts::new())?;

@@ -1,4 +1,4 @@
-//! Reading pages at an LSN, and records.
+//! Reads from the segment store: pages as of an LSN, and log records.
 
 use std::sync::atomic::Ordering;
 

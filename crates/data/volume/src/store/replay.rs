@@ -18,7 +18,7 @@ use super::log_files::LogFiles;
 use super::segment::{Index, Slot};
 use super::walk::{Part, frames, walk};
 
-/// The log position from which startup replays each segment's entries, by segment number.
+/// For each segment number, the position in the store's log from which startup replays that segment's entries.
 pub(super) type Restarts = HashMap<u32, u64>;
 
 /// The result of replaying the log.
@@ -39,7 +39,7 @@ pub(super) struct Building {
     /// The segment's id and page size; none until log replay has read a frame that contains them.
     pub(super) identity: Option<(SegmentId, u32)>,
     pub(super) index: Index,
-    /// The corruption that this replay found in the segment's log frames.
+    /// The corruption that the current log replay found in this segment's frames.
     pub(super) found: Option<Damage>,
 }
 

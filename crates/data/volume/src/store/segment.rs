@@ -27,7 +27,7 @@ use super::layers::Layers;
 /// The "oldest readable LSN" of a segment without pages. It is above every real LSN, so all reads fail.
 pub(super) const UNREADABLE: Lsn = Lsn(u64::MAX);
 
-/// One segment of the node.
+/// The in-memory state of one volume segment in this node's store.
 pub(super) struct Segment {
     pub(super) id: SegmentId,
     pub(super) number: u32,
@@ -120,22 +120,25 @@ pub(super) struct Index {
     /// For each page, the LSNs of its records above `coalesced_to`, ascending.
     by_page: HashMap<PageId, Vec<Lsn>>,
     pub(super) state: Option<Bytes>,
-    /// The log positions of the frames that record the segment's creation, its state and its damage.
+    /// The log position of the frame that records the segment's creation. `state_at` and `damage` have those of the frames with its
+    /// protocol state and its damage.
     pub(super) create_at: u64,
     pub(super) state_at: u64,
     pub(super) damage: Option<(Damage, u64)>,
     pub(super) coalesced_to: Lsn,
     /// The target LSN of the coalescing in progress. Records up to it must not be discarded.
     pub(super) coalescing_to: Lsn,
-    /// The LSNs at which the segment can be read.
+    /// The LSNs as of which the segment's pages can still be read.
     kept: Kept,
-    /// The readable LSNs as of the last removal of old page versions, so that the next one can skip unchanged ranges.
+    /// The value of `kept` when old page versions were last garbage-collected. The next collection skips the LSN ranges that have
+    /// not changed since.
     pub(super) swept: Kept,
-    /// The last record at or below each retained read LSN. A read view pins its volume's LSN, and reads a group as of that
-    /// record.
+    /// Maps each LSN that a reader has pinned to the segment's last record at or below it. A reader pins an LSN of the whole
+    /// volume, but reads this protection group as of that record.
     tails: BTreeMap<Lsn, Lsn>,
     pub(super) gone_to: Lsn,
-    /// Bytes of the log frames that are not yet coalesced into pages. The next field counts the coalesced ones.
+    /// Bytes of the segment's log frames that are not yet coalesced into pages. `kept_bytes` counts the coalesced frames that are
+    /// still in the log.
     pub(super) waiting_bytes: u64,
     pub(super) kept_bytes: u64,
     pub(super) dropped: bool,
@@ -222,7 +225,7 @@ impl Index {
         self.coalescing_to = self.coalescing_to.max(to);
     }
 
-    /// Drops the index entries of the log records at or below `to`, which are already applied to pages.
+    /// Removes the log records at or below `to` from the segment's in-memory index. They are already applied to pages.
     pub(super) fn set_gone(&mut self, to: Lsn) {
         self.gone_to = self.gone_to.max(to);
         while let Some((lsn, _)) = self.records.first_key_value() {
@@ -234,8 +237,8 @@ impl Index {
         }
     }
 
-    /// At startup, forgets coalesced records that have no gapless chain to the newest one. Log files between them may have been
-    /// deleted.
+    /// At startup, keeps only those coalesced records in the index that form a gapless chain back from the newest one. Older ones
+    /// may be separated from it by deleted log files.
     pub(super) fn set_gone_by_chain(&mut self) {
         let mut lsn = self.coalesced_to;
         while let Some(slot) = self.records.get(&lsn) {
@@ -258,7 +261,7 @@ impl Index {
         last >= Some(to)
     }
 
-    /// Forgets all of the segment's records, and keeps only its protocol state.
+    /// Removes all of the segment's log records from its in-memory index. The segment's protocol state stays.
     pub(super) fn clear(&mut self) {
         self.records.clear();
         self.by_page.clear();
@@ -270,7 +273,7 @@ impl Index {
         self.kept = Kept::default();
     }
 
-    /// Sets the LSN up to which pages are coalesced, and the oldest readable LSN.
+    /// Sets the LSN up to which the segment's log is coalesced into pages, and the oldest LSN as of which its pages can be read.
     pub(super) fn set_base(&mut self, coalesced_to: Lsn, oldest: Lsn) {
         self.coalesced_to = coalesced_to;
         self.coalescing_to = coalesced_to;
@@ -290,7 +293,8 @@ impl Index {
         self.kept.is_read(at)
     }
 
-    /// Raises the oldest readable LSN to `from`, while the LSNs in `points` stay readable.
+    /// Raises the oldest LSN as of which the segment can be read to `from`. The LSNs in `points`, which readers have pinned, stay
+    /// readable.
     pub(super) fn keep(&mut self, from: Lsn, points: &[Lsn]) {
         self.tails.retain(|point, _| points.contains(point));
         for point in points
@@ -352,7 +356,8 @@ impl Index {
         last.unwrap_or_default().max(self.coalesced_to)
     }
 
-    /// The LSN of the last record at or below `lsn`, but at least the coalesced LSN.
+    /// The LSN of the segment's last log record at or below `lsn`. If that is lower, the LSN up to which the log is coalesced
+    /// instead.
     pub(super) fn last_up_to(&self, lsn: Lsn) -> Lsn {
         let last = self.records.range(..=lsn).next_back().map(|(lsn, _)| *lsn);
         last.unwrap_or_default().max(self.coalesced_to)

@@ -34,7 +34,7 @@ pub(super) struct Inner {
     pub(super) dropped: Mutex<Vec<Arc<Segment>>>,
     /// Held while copy-on-write layers change.
     pub(super) layering: Mutex<()>,
-    /// Held while the log is truncated.
+    /// A lock that is held while the segment store truncates its log.
     pub(super) truncating: Mutex<()>,
 }
 
@@ -86,7 +86,7 @@ impl SegmentStore {
             .contains_key(segment)
     }
 
-    /// A segment as [`SegmentStore::open`] reports it.
+    /// Returns a segment's current state, in the form in which [`SegmentStore::open`] reports it at startup.
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.

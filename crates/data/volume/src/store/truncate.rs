@@ -77,7 +77,7 @@ impl SegmentStore {
             .sum();
         let options = &self.log().options;
         let bytes = self.log_bytes();
-        // The log is fragmented if its content would fit into half of `FILES_MAX` files.
+        // The store's log counts as fragmented if its bytes would fit into half of `FILES_MAX` full files.
         let in_bits = bytes < options.log_file_bytes * (FILES_MAX as u64 / 2);
         bytes > options.log_bytes_kept.max(LENGTH_PER_NEEDED * needed)
             || (in_bits && self.log().files.starts().len() > FILES_MAX)

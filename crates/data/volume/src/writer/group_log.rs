@@ -1,7 +1,7 @@
-//! The records of one protection group that some copy may still lack.
+//! The writer's buffer of one protection group's log records that some copy may still lack.
 //!
-//! Invariant: in the order of LSNs; a record goes when every copy that counts has it, or when the buffer is full and a write
-//! quorum has it: a copy that lags behind that far asks its peers.
+//! Invariant: the records are in LSN order. One is dropped once every copy in the membership has it, or once the buffer is full and
+//! a write quorum has it. A copy that lags further behind fetches records from its peers.
 
 use std::collections::VecDeque;
 

@@ -28,7 +28,7 @@ const POLL_AGAIN: Duration = Duration::from_millis(10);
 /// How long recovery waits for the remaining segments, when the write quorum that replied may include rolled-back disks.
 const STRAGGLER_WAIT: Duration = Duration::from_secs(3);
 
-/// How a volume is opened.
+/// The options with which a writer opens a volume.
 #[derive(Debug, Clone)]
 pub struct OpenOptions {
     /// The node that opens the volume. Reads prefer segments near it.
@@ -42,7 +42,7 @@ pub struct OpenOptions {
 /// Why a volume cannot be opened.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    /// A segment has promised a higher epoch to another writer.
+    /// Another writer has fenced this one: a segment has already accepted this higher epoch.
     #[error("another writer has the volume at epoch {0}")]
     Fenced(VolumeEpoch),
     /// A group's membership differs from the given layout. Open the volume again with the new layout, at another epoch.

@@ -31,7 +31,7 @@ const WAITING_BYTES_MAX: usize = 256 << 20;
 /// A placeholder LSN that pins a changed page in the cache until its change has a log record.
 const UNRECORDED: Lsn = Lsn(u64::MAX);
 
-/// The mutable state of an open volume.
+/// The mutable state of a volume's writer: its buffered log records, and the tasks that send them to segments.
 pub(super) struct Outgoing {
     pub(super) volume: VolumeId,
     pub(super) core: Writer,
@@ -42,7 +42,7 @@ pub(super) struct Outgoing {
     /// The error that made the volume permanently unwritable, if any.
     pub(super) ended: Option<PagesError>,
     pub(super) compresses: bool,
-    /// Payload bytes of all records so far.
+    /// The total payload size of all log records that this writer has produced.
     pub(super) payload_bytes: u64,
     unflushed_bytes: usize,
     /// Pages changed in the cache but not yet logged, each with its last logged image, if known.
@@ -54,7 +54,7 @@ pub(super) struct Outgoing {
     zeros: Bytes,
 }
 
-/// The task that sends one group's records to one node.
+/// The handle of the task that sends one protection group's log records to one storage node.
 pub(super) struct Sender {
     pub(super) copies: Vec<u32>,
     pub(super) wakeup: Arc<Notify>,

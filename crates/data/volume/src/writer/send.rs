@@ -30,9 +30,9 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 const HEARTBEAT: Duration = Duration::from_millis(250);
 /// The longer heartbeat interval for a node that has all records and knows the durable LSN.
 const IDLE_HEARTBEAT: Duration = Duration::from_millis(900);
-/// Longest wait for an answer.
+/// The timeout of an RPC that appends log records to a node's segments.
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
-/// Pause after a failure.
+/// The backoff after a failed attempt to send log records to a node.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The result of one append RPC.
@@ -240,8 +240,8 @@ impl Task {
         });
     }
 
-    /// Processes an append RPC's response; `alone` if no other RPC was in flight. False if sending must restart from the
-    /// acknowledged position.
+    /// Processes a node's response to an append RPC. `alone` says that no other RPC was in flight. Returns false if sending must
+    /// restart from the acknowledged position.
     async fn heard(&self, (answer, before): Called, alone: bool) -> bool {
         let answers = match answer {
             Ok(answers) if answers.len() == self.copies.len() => answers,

@@ -41,7 +41,7 @@ const WARN_AFTER: Duration = Duration::from_secs(5);
 /// The percentage of the last protection group that may be used before another group is requested.
 const GROW_AT_PERCENT: u64 = 75;
 
-/// The state that all parts of an open volume share.
+/// The state that a writer's volume handle shares with its background tasks.
 pub(super) struct Shared {
     inner: Mutex<Outgoing>,
     /// Notified when the durable LSN advances, buffer space is freed, protection groups are added, or the volume fails.

@@ -91,7 +91,7 @@ async fn a_fork_has_what_was_acknowledged_and_goes_its_own_way() {
         [0, 1, 4, 5, 6, 7].map(|page| source[&page].as_str()),
         ["late", "late", "log", "its", "its", "old"]
     );
-    // A snapshot of the volume taken before these writes still reads the old data.
+    // The reader opened its volume snapshot before the writes above, so it still reads the old data.
     let seen = texts(reader).await;
     assert!(seen.values().all(|text| text == "old"), "{seen:?}");
 }

@@ -1,4 +1,4 @@
-//! Pages of a view, copied into files and into other volumes, while the writer goes on.
+//! Tests of copying a volume snapshot's pages into files and into other volumes, while the writer keeps writing.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -85,7 +85,7 @@ async fn a_view_is_copied_page_by_page_while_the_writer_goes_on() {
     let copied = view.clone();
     let part = blocking(move || to_part(&copied)).await;
 
-    // Pages that an interrupted copy left in the target volume must not survive.
+    // Put pages into the target volume, as an interrupted earlier copy would have. The new copy must remove them.
     let other = region.other_volume().await;
     let left = region.open_other(&other, 1).await;
     blocking(move || {
@@ -173,7 +173,8 @@ async fn a_copy_and_the_changes_after_it_give_the_later_view() {
             put(&writer, 7 * round + 3, b"written once");
         })
         .await;
-        // Coalesce after every second batch of writes: discarded pages then leave no trace in the segments.
+        // Coalesce the segments' logs after every second round of writes. After that, the segments have no trace of the discarded
+        // pages.
         if round % 2 == 0 {
             region.wait_for_all(volume.status().vdl).await;
             region.coalesce().await;

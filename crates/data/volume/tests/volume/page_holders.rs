@@ -9,7 +9,7 @@ use crate::support::{Region, blocking, put, starts_with};
 const PAGES: u64 = 40;
 const TEXT: &[u8] = b"the text of a page";
 
-/// A volume whose log records are all applied to pages, and removed from the segments' logs.
+/// Creates a test volume whose log records are all coalesced into pages, and removed from the segments' logs.
 async fn in_pages() -> (Region, Arc<Volume>) {
     let mut region = Region::start().await;
     region.keep_little_log();

@@ -239,7 +239,7 @@ async fn a_copy_with_a_damaged_log_is_filled_and_counts_again() {
     region.damage('c', "log", b"page 0020");
     region.revive('b').await;
     region.revive('c').await;
-    // Only a writer can confirm that the damaged segment is complete again.
+    // The damaged segment still reports trouble, because only a writer can confirm that it is complete again.
     assert!(
         region
             .statuses('c')

@@ -91,7 +91,7 @@ async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
             );
         }
         put(&first, vec![at(900, 0, &[7; 8_192])]);
-        // Half of an operation, without a consistency point: the next writer truncates it.
+        // Write half of an atomic operation, without a consistency point. The next writer's recovery must truncate it.
         first
             .write(vec![at(901, 0, b"half")], Point::Inside)
             .unwrap();

@@ -123,7 +123,7 @@ impl Upstream {
         headers
     }
 
-    /// Signs for the region and the service of `scope`.
+    /// Signs a forwarded request with SigV4 for the upstream endpoint, using the region and the service of `scope`.
     pub(super) fn sign(
         &self,
         scope: &Scope,
@@ -143,7 +143,7 @@ impl Upstream {
                 .entry(CONTENT_SHA256)
                 .or_insert(HeaderValue::from_static(UNSIGNED_PAYLOAD));
         }
-        // Sign only these headers: proxies in front of the upstream may change the others.
+        // Sign only `Host` and the `x-amz-` headers: proxies in front of the upstream endpoint may change the others.
         let signed = headers
             .iter()
             .filter(|(name, _)| *name == HOST || name.as_str().starts_with("x-amz-"));

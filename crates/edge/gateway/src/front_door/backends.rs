@@ -13,21 +13,21 @@ use crate::front_door::browser::BrowserPages;
 use crate::front_door::pages::MetricsPage;
 use crate::front_door::test_mode::TestMode;
 
-/// Everything that answers requests.
+/// The handlers behind the gateway's API listener: the AWS services, the authorizer, the forwarder and the local pages.
 pub struct Backends {
     pub(crate) services: BTreeMap<&'static str, Arc<dyn Service>>,
     pub(crate) gate: Arc<Gate>,
     pub(crate) forwarder: Arc<Forwarder>,
-    /// Answers `/metrics`.
+    /// The source of the `/metrics` page, if the gateway serves one.
     pub metrics: Option<Arc<dyn MetricsPage>>,
     /// Serves the console's pages to browsers.
     pub browser: Option<Arc<dyn BrowserPages>>,
-    /// Set in test mode.
+    /// The settings of test mode; none in normal mode.
     pub test_mode: Option<TestMode>,
 }
 
 impl Backends {
-    /// Every call passes `gate` before it reaches a service or the forwarder.
+    /// Creates the API listener's handlers. `gate` authorizes every call before it reaches a service or the forwarder.
     pub fn new(
         services: impl IntoIterator<Item = Arc<dyn Service>>,
         gate: Arc<Gate>,
@@ -61,7 +61,7 @@ pub struct Switch {
 }
 
 impl Switch {
-    /// Installs the backends, which releases waiting requests.
+    /// Gives the API listener its handlers, which releases the requests that wait for them.
     pub fn connect(&self, backends: Backends) {
         self.state
             .send_modify(|state| state.backends = Some(Arc::new(backends)));

@@ -29,7 +29,7 @@ pub struct FrontDoorConfig {
     pub first_byte_timeout_ms: u64,
     /// Timeout for receiving a request's line and headers. It is also the idle timeout of keep-alive connections.
     pub header_timeout_ms: u64,
-    /// Time for a request's body to come.
+    /// The timeout for receiving an API request's body.
     pub body_timeout_ms: u64,
     /// Time for a service to answer.
     pub answer_timeout_ms: u64,

@@ -1,4 +1,4 @@
-//! One request and its answer.
+//! Handles one HTTP request to the gateway's API listener.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub(crate) fn reply(response: Response<Bytes>) -> Reply {
     response.map(|bytes| Either::Left(PageBody::Whole(bytes)))
 }
 
-/// The state that all connections share.
+/// The state that all connections of the API listener share.
 pub(crate) struct ListenerState {
     pub(crate) config: FrontDoorConfig,
     pub(crate) switch: Arc<Switch>,

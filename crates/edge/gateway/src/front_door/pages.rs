@@ -34,7 +34,7 @@ pub(crate) fn local(
     })
 }
 
-/// Whether a request only reads, and is not for a service.
+/// Whether the request is a `GET` or `HEAD` without an `Authorization` header.
 pub(crate) fn is_unsigned_read(method: &Method, headers: &HeaderMap) -> bool {
     (method == Method::GET || method == Method::HEAD)
         && !headers.contains_key(header::AUTHORIZATION)

@@ -1,4 +1,5 @@
-//! Resets of test mode, by Quorate's URL and by those of moto and LocalStack.
+//! The HTTP handler that resets Quorate's state in test mode. It answers at Quorate's reset URL, and at those of moto and
+//! LocalStack.
 
 use std::sync::Arc;
 use std::time::Duration;

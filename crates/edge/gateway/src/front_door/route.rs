@@ -111,8 +111,8 @@ impl ApiRequest<'_> {
             .as_ref()
             .is_some_and(|caller| !caller.scope.is_object_storage())
         {
-            // The request's unverified scope said S3, but it is signed for another service, and that signature was verified against
-            // an empty body.
+            // The body is streamed because the unverified signature scope named S3. But the request is signed for another service,
+            // and that signature was checked against an empty body.
             return Err(answer::broken_body());
         }
         let _working = self.slot.work().ok_or_else(answer::too_many_connections)?;

@@ -252,8 +252,8 @@ async fn serve(
     }
 }
 
-/// Sends an error response and closes the connection. Drains the client's input first, or the kernel's reset could discard the
-/// response.
+/// Sends an HTTP error response, and closes the connection. The client's input is drained first, because a TCP reset could
+/// otherwise discard the response.
 async fn refuse(mut stream: Transport, why: &FrontDoorError) {
     let body = answer::generic_error("-", why).into_body();
     let head = format!(

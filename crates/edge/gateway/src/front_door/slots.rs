@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 /// Time for a client to read its answer before its connection counts as idle.
 const READ_WITHIN: Duration = Duration::from_secs(5);
 
-/// The table of connection slots.
+/// The API listener's connection slots, which limit its number of open connections.
 pub(crate) struct ConnectionSlots {
     max: usize,
     taken: Mutex<Taken>,
@@ -46,7 +46,7 @@ pub(crate) struct SlotGuard {
     leave: CancellationToken,
 }
 
-/// A request that is being answered.
+/// A guard that protects an API connection from eviction while its request is being answered.
 pub(crate) struct Working<'s>(&'s SlotGuard);
 
 impl ConnectionSlots {

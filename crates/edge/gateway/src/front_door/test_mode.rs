@@ -14,13 +14,13 @@ pub const RESET_PATH: &str = "/_quorate/reset";
 
 /// Test mode's settings, including the account and regions that would otherwise come from a verified signature.
 pub struct TestMode {
-    /// The account of every caller.
+    /// The AWS account that every caller belongs to in test mode.
     pub account: AccountId,
     /// The running regions. The first one also serves requests for any other region name.
     pub regions: Vec<RegionName>,
     /// The runtime on which test mode's requests run, so that a reset ends them and all tasks that they have started.
     pub runtime: Handle,
-    /// Deletes one access key's tables. Set only if each access key has tables of its own.
+    /// The callback that deletes one access key's DynamoDB tables. Set only if each access key has tables of its own.
     pub reset_key: Option<KeyReset>,
 }
 

@@ -357,7 +357,7 @@ async fn bodies_that_do_not_end_hold_up_no_others() {
 #[tokio::test]
 async fn connections_that_say_nothing_keep_nobody_out() {
     let listener = start_listener(|c| c.connections_max = 8).await;
-    // An authenticated connection that is idle between calls, as in a client's pool.
+    // Open a connection that has made a signed call and is then idle, like one in a client's connection pool.
     let mut pooled = listener.open().await;
     let call = signed("rds", "/", "Action=X");
     pooled.write_all(call.as_bytes()).await.unwrap();

@@ -24,7 +24,7 @@ pub struct ListenerTls(watch::Sender<Option<TlsAcceptor>>);
 /// Why a certificate cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
-    /// The chain is unreadable.
+    /// The certificate chain cannot be parsed as PEM.
     #[error("the certificate is not in PEM form")]
     Chain,
     /// The private key cannot be parsed. The parser's message is omitted, since it may quote the key.
@@ -67,7 +67,7 @@ impl ListenerTls {
         Ok(())
     }
 
-    /// Has new connections wait for the next certificate.
+    /// Removes the listener's TLS certificate, so that new TLS connections wait until another is installed.
     pub fn withdraw(&self) {
         self.0.send_replace(None);
     }

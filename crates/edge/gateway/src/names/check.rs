@@ -45,7 +45,8 @@ impl Check {
         }
     }
 
-    /// Polls until the gateway stops.
+    /// Checks this host's DNS setup for the endpoints' names, periodically and whenever the endpoints change, until the gateway
+    /// stops.
     pub(super) async fn watch(mut self, stop: CancellationToken) {
         let mut wakeup = self.names.relay.changes();
         loop {
@@ -76,7 +77,8 @@ impl Check {
         report(&self.names, self.misses < MISSES_MAX);
     }
 
-    /// Reconciles the hosts file with the recorded setup. Returns whether the host is set up to resolve the names.
+    /// Updates Quorate's entries in the hosts file, according to the recorded DNS setup of this host. Returns whether the host is
+    /// set up to resolve the endpoints' DNS names.
     fn keep(&mut self) -> io::Result<bool> {
         let before = std::mem::replace(&mut self.way, read(&self.note)?);
         match &self.way {
@@ -116,7 +118,7 @@ fn read(note: &Path) -> io::Result<Option<Resolution>> {
     }
 }
 
-/// Tests name resolution through the system resolver.
+/// Whether the system's resolver finds Quorate's probe name, which shows that it resolves the endpoints' DNS names.
 async fn finds(names: &Names) -> bool {
     let (sender, receiver) = oneshot::channel();
     let probe = names.probe.clone();

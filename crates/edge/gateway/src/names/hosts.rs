@@ -21,7 +21,7 @@ pub(super) fn keep(file: &Path, names: &BTreeMap<String, IpAddr>) -> io::Result<
     rewrite(file, &lines)
 }
 
-/// Takes our lines out of the file.
+/// Removes Quorate's entries from the hosts file.
 ///
 /// # Errors
 /// When the file cannot be read or written.

@@ -30,7 +30,7 @@ const FIRST_POLL: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Resolution {
-    /// The host's resolver forwards queries to our DNS server.
+    /// The host's resolver forwards queries for endpoint names to Quorate's DNS server.
     Resolver,
     /// The host resolves endpoint names from this hosts file, as in `/etc/hosts`, which the gateway keeps up to date.
     Hosts(PathBuf),

@@ -74,7 +74,7 @@ impl World {
         Message::from_vec(&answer[..length]).unwrap()
     }
 
-    /// Asks until there is an address, or none where none is expected.
+    /// Queries the DNS server until `name` resolves to `expected`, or to nothing if `expected` is none.
     async fn until(&self, name: &str, expected: Option<&str>) {
         let answered = async {
             loop {

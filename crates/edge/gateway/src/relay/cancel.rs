@@ -36,7 +36,7 @@ pub(crate) enum Opening {
     Unclear,
     /// An ordinary database session.
     Session,
-    /// A cancel request, whole.
+    /// The bytes are a complete PostgreSQL cancel request.
     Cancel,
 }
 

@@ -95,10 +95,10 @@ async fn carry_inner(
     ended.map(drop)
 }
 
-/// A connection that is established on both sides.
+/// A relayed connection once both its client side and its database server side are established.
 struct Opened<'a> {
     backend: TcpStream,
-    /// Bytes read from the client and not yet sent to the target.
+    /// The bytes already read from the client, and not yet sent to the database server.
     first: Vec<u8>,
     membership: Membership<'a>,
 }
@@ -154,7 +154,7 @@ async fn open<'a>(
     }
 }
 
-/// Connects to the current target, and retries until one accepts.
+/// Connects to one of the endpoint's current database servers, and retries until one accepts.
 async fn connect<'a>(
     line: &'a Arc<EndpointState>,
     me: &AbortHandle,
@@ -229,7 +229,7 @@ async fn connect<'a>(
     }
 }
 
-/// Gives a cancel request to its handler, on the runtime that made the relay.
+/// Passes a PostgreSQL cancel request to the relay's cancel handler, on the tokio runtime that created the relay.
 fn hand_on_cancel(line: &Arc<EndpointState>, packet: &[u8]) {
     let shared = &line.shared;
     let Some(handler) = shared.cancels.clone() else {

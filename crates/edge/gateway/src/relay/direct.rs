@@ -42,7 +42,8 @@ pub(crate) async fn lead(line: &EndpointState) {
         at,
         led: BTreeSet::new(),
     };
-    // Cut leftover connections: an earlier gateway process may have had the kernel steer them to an outdated server.
+    // Close the endpoint's connections that bypass the relay. An earlier gateway process may have had the kernel steer them to a
+    // server that is no longer the target.
     leader.cut(line).await;
     tokio::select! {
         () = line.slot.gone.cancelled() => {}
@@ -83,7 +84,8 @@ impl Leader<'_> {
         }
     }
 
-    /// Waits until the endpoint's targets change, or steering to the current one stops working. False if the endpoint is gone.
+    /// Waits until the endpoint's target servers change, or the kernel stops steering connections to the current one. Returns false
+    /// if the endpoint was removed.
     async fn stays(
         &self,
         line: &EndpointState,

@@ -1,4 +1,5 @@
-//! The relay as a whole: follows the endpoint records of its regions' catalogs.
+//! The gateway's TCP relay for database endpoints. It keeps its listeners in sync with the endpoint records in its regions'
+//! catalogs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -29,7 +30,7 @@ use crate::relay::stats::{EndpointReport, RelayStats, RelayStatsRead};
 /// The capacity of the channel that reports client connections to an endpoint without a server. A lost report is repeated.
 const WAKEUPS_MAX: usize = 1_024;
 
-/// The state that all endpoints share.
+/// The state that all of the relay's endpoints share.
 pub(crate) struct Shared {
     pub(crate) config: RelayConfig,
     pub(crate) stats: RelayStats,

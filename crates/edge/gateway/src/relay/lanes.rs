@@ -14,7 +14,7 @@ pub(crate) struct Lanes {
 }
 
 impl Lanes {
-    /// Starts `count` threads.
+    /// Starts `count` relay threads, each with a single-threaded runtime. They end when `stop` is cancelled.
     pub(crate) fn start(count: usize, stop: &CancellationToken) -> io::Result<Lanes> {
         let handles = (0..count)
             .map(|number| {

@@ -18,7 +18,7 @@ use crate::relay::stats::add;
 
 /// Backoff after `accept` fails, as when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-/// First pause before a taken port is tried again; doubled each time.
+/// The initial backoff before retrying to bind an endpoint's port that is in use. It doubles with each attempt.
 const BIND_PAUSE: Duration = Duration::from_millis(100);
 /// File descriptors for each relayed connection: one to the client, and one to the database.
 const FILES_OF_RELAYED: usize = 2;
@@ -70,7 +70,7 @@ async fn take_all(line: &Arc<EndpointState>, listener: &TcpListener) {
     }
 }
 
-/// Failed bind attempts before the failure is reported.
+/// The number of failed attempts to bind an endpoint's port at which a warning is logged.
 const WARN_AFTER_TRIES: u32 = 3;
 
 /// Binds the endpoint's address, retrying with backoff while it is in use.
@@ -163,7 +163,7 @@ fn refusal(protocol: EndpointProtocol) -> &'static [u8] {
     }
 }
 
-/// Counts a connection as open for as long as it lives.
+/// A guard that counts a client's connection to an endpoint as open, until it is dropped.
 struct Open {
     files: usize,
     line: Arc<EndpointState>,

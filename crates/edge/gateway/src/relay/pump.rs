@@ -27,12 +27,12 @@ thread_local! {
     static SCRATCH: RefCell<Box<[u8]>> = RefCell::new(vec![0; READ_BYTES_MAX].into_boxed_slice());
 }
 
-/// One direction of a connection.
+/// The copy state of one direction of a relayed connection.
 #[derive(Default)]
 struct Flow {
-    /// Bytes read and not taken by the other side; empty while it keeps up.
+    /// The bytes that were read from the sender and did not fit into the receiver's socket. Empty while the receiver keeps up.
     spill: Vec<u8>,
-    /// How much of `spill` the other side has taken.
+    /// The number of bytes of `spill` that were already written to the receiver.
     sent: usize,
     /// Whether the sender has closed its direction (EOF).
     ended: bool,
@@ -40,7 +40,7 @@ struct Flow {
     closed: bool,
 }
 
-/// The side that ended a connection first.
+/// The side that closed a relayed connection first: the client or the database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum First {
     Client,

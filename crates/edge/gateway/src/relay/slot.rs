@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::relay::readiness::Readiness;
 
-/// The database servers that an endpoint's connections go to, and the endpoint's epoch.
+/// The database servers to which an endpoint forwards connections, and the failover epoch for which they are its targets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Targets {
     pub(crate) addresses: Vec<SocketAddr>,
@@ -82,7 +82,7 @@ impl Slot {
         self.targets.borrow().clone()
     }
 
-    /// A receiver that follows the targets.
+    /// Subscribes to changes of the endpoint's target servers.
     pub(crate) fn subscribe(&self) -> watch::Receiver<Targets> {
         self.targets.subscribe()
     }

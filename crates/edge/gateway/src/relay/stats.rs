@@ -1,11 +1,11 @@
-//! Counters of the relays.
+//! Connection and traffic counters of the gateway's relay for database endpoints.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use quorate_base::{Epoch, RegionName};
 
-/// Counters that all connections add to.
+/// The relay's counters, summed over all connections to database endpoints.
 #[derive(Debug, Default)]
 pub struct RelayStats {
     pub(crate) opened: AtomicU64,
@@ -22,23 +22,23 @@ pub struct RelayStats {
 /// A snapshot of the relays' counters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RelayStatsRead {
-    /// Connections taken since the start.
+    /// The number of client connections that the relay has accepted since it started.
     pub opened: u64,
-    /// Connections that are open.
+    /// The number of client connections that are open, over all endpoints.
     pub open: u64,
-    /// Bytes carried to targets.
+    /// The bytes relayed from clients to database servers.
     pub to_target_bytes: u64,
-    /// Bytes carried to clients.
+    /// The bytes relayed from database servers to clients.
     pub to_client_bytes: u64,
     /// Connections cut because their target or its epoch changed.
     pub cuts: u64,
     /// Connections that found no target, or one that refused, and had to wait.
     pub waits: u64,
-    /// Connections closed because the wait became too long.
+    /// The number of client connections that were closed because their wait for a database server timed out.
     pub wait_timeouts: u64,
-    /// Cancel requests handed on.
+    /// The number of PostgreSQL cancel requests that the relay has passed on.
     pub cancels: u64,
-    /// Connections closed because the endpoint had too many.
+    /// The number of client connections that were closed because their endpoint had too many.
     pub refused: u64,
 }
 
@@ -68,18 +68,18 @@ pub(crate) fn add(counter: &AtomicU64) {
 /// The relay's status report for one endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndpointReport {
-    /// The region whose catalog names it.
+    /// The region whose catalog has the endpoint's record.
     pub region: RegionName,
     /// The endpoint's id in its region's catalog.
     pub id: String,
-    /// Where it listens.
+    /// The address on which the relay listens for the endpoint's clients.
     pub address: SocketAddr,
     /// Whether the address is bound; false while another program holds it.
     pub listening: bool,
-    /// Where connections go.
+    /// The addresses of the database servers to which the endpoint's connections are relayed.
     pub targets: Vec<SocketAddr>,
     /// The endpoint's epoch. When it changes, all older connections are cut.
     pub epoch: Epoch,
-    /// Connections that are open.
+    /// The number of open client connections to the endpoint.
     pub connections: usize,
 }

@@ -5,7 +5,8 @@ use std::net::TcpStream;
 
 use quorate_base::{Boxed, RegionName};
 
-/// Serves some endpoints in place of the relay, which still listens for them and bounds their connections.
+/// Serves some database endpoints inside the gateway, such as those of DB proxies, instead of relaying them. The relay still
+/// accepts their connections, and limits their number.
 pub trait Terminator: Send + Sync {
     /// Whether the gateway itself serves this endpoint, instead of relaying it.
     fn serves(&self, endpoint_id: &str) -> bool;

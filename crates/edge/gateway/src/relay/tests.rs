@@ -1,4 +1,4 @@
-//! Real sockets on loopback; a catalog in memory says where connections go.
+//! Tests of the TCP relay, with real loopback sockets and an in-memory catalog of endpoints.
 
 mod ports;
 
@@ -24,7 +24,7 @@ use super::{CancelHandler, Relay, RelayConfig, RelayStatsRead};
 const DEADLINE: Duration = Duration::from_secs(20);
 const ID: &str = "rds:orders";
 
-/// Ports for each test: a lock port, the relay's port range, and one free port.
+/// The number of ports in each test's private block: one that locks the block, the relay's port range, and one free port.
 const BLOCK: u16 = 12;
 
 struct World {

@@ -1,4 +1,5 @@
-//! Whether the archive would outlast the data folder, and whether it could be decrypted then.
+//! The checks of `quorate doctor` on the backup archive: whether it would survive the loss of the data folder, and could be
+//! decrypted then.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;

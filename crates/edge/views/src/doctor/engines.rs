@@ -14,9 +14,9 @@ use super::Finding;
 /// A database engine, as `quorate doctor` reports it.
 struct Engine {
     title: &'static str,
-    /// Its name in `quorate engine list`.
+    /// The engine's name in `quorate engine list`.
     name: &'static str,
-    /// The package that brings it, if Debian 12 has one, and a container image with it.
+    /// The Debian 12 package that installs the engine, if there is one, and a container image that contains the engine.
     sources: (Option<&'static str>, &'static str),
     /// The engine's versions that are installed on the host itself, rather than added from images.
     own: Result<Vec<String>, EngineError>,
@@ -30,7 +30,8 @@ impl Engine {
             .collect()
     }
 
-    /// Checks whether this engine is installed. `twin` is the compatible engine that stands in for it.
+    /// Checks whether this engine is installed on the host. `twin` is a compatible engine that Quorate runs in its place if it is
+    /// not.
     fn finding(&self, twin: Option<&Engine>, added: &[AddedEngine]) -> Finding {
         let (title, (package, image)) = (self.title, self.sources);
         let versions = self.versions(added);

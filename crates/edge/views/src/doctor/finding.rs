@@ -6,7 +6,7 @@ use serde::Serialize;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Level {
-    /// Nothing is to be done.
+    /// The check passed, and the operator need do nothing.
     Ok,
     /// Quorate runs, but something is missing or at risk.
     Warning,

@@ -1,4 +1,4 @@
-//! The features that an older Linux lacks.
+//! The check of `quorate doctor` that lists the features which an older Linux kernel lacks.
 
 use quorate_rds::offerings::version_key;
 

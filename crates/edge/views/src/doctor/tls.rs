@@ -1,4 +1,4 @@
-//! Plain HTTP beyond loopback, and the operator's certificate.
+//! The checks of `quorate doctor` on the API's TLS: plain HTTP beyond loopback, and the certificate that the operator supplies.
 
 use quorate_base::UnixMillis;
 use quorate_installation::config::Config;

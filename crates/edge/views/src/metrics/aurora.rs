@@ -10,7 +10,7 @@ use quorate_base::RegionName;
 use crate::metrics::family;
 use crate::status::{ClusterVolume, Health, LogStatus, RegionStatus};
 
-/// Segments shown at most: those that are furthest behind come first.
+/// The maximum number of Aurora segments on the metrics page. Those that lag furthest are listed first.
 const SEGMENTS_MAX: usize = 1_000;
 
 /// Extracts one metric from a volume's log status.

@@ -67,7 +67,7 @@ fn of_instances(view: &View, now: UnixMillis, all: &mut Backups) -> Result<(), C
 fn of_clusters(view: &View, now: UnixMillis, all: &mut Backups) -> Result<(), CatalogError> {
     let snapshots = view.list::<ClusterSnapshot>()?;
     for Stored { id, record, .. } in view.list::<Cluster>()? {
-        // Skip clusters without a running writer: their data does not change, and no log is archived.
+        // Report no backup health for an Aurora cluster without a running writer. Its data does not change, and no log is archived.
         if record.writer.is_none() || is_at_rest(&record.status.to_string()) {
             continue;
         }

@@ -13,7 +13,7 @@ use crate::status::RegionStatus;
 const REPLICAS_MAX: usize = 1_000;
 /// Maximum partitions on the metrics page. The busiest come first.
 const PARTITIONS_MAX: usize = 1_000;
-/// Tables shown at most: those whose indexes are furthest behind come first.
+/// The most DynamoDB tables on the metrics page. Those whose GSIs lag most come first.
 const TABLES_MAX: usize = 1_000;
 
 /// Appends all of DynamoDB's metric families to the page.

@@ -1,4 +1,4 @@
-//! DB instances, clusters and caches, each as a whole: whether it takes writes, and how many of its copies are ready.
+//! Metrics of each DB instance, cluster and cache as a whole: whether it accepts writes, and how many of its copies are ready.
 
 use quorate_control::{CatalogError, Stored, View};
 use quorate_elasticache::model::{Cache, CacheKind};
@@ -8,7 +8,7 @@ use quorate_volume::protocol::WRITE_QUORUM;
 
 use crate::status::{ClusterStatus, ClusterVolume, Health, PAUSED, RegionStatus, ResourceStatus};
 
-/// Resources in these states are not meant to run.
+/// The API statuses in which a DB instance, cluster or cache is not expected to run.
 const AT_REST: [&str; 9] = [
     KeyLock::RECOVERABLE,
     KeyLock::FINAL,
@@ -21,13 +21,13 @@ const AT_REST: [&str; 9] = [
     "deleting",
 ];
 
-/// One resource with its members.
+/// A DB instance, cluster or cache with the status of its members, for the metrics page.
 pub struct Resource {
-    /// `db-instance`, `db-cluster` or `cache`.
+    /// The resource's kind: `db-instance`, `db-cluster` or `cache`.
     pub kind: &'static str,
-    /// Its identifier.
+    /// The identifier of the DB instance, cluster or cache.
     pub id: String,
-    /// Its status, as its API reports it.
+    /// The status of the DB instance, cluster or cache, as its AWS API reports it.
     pub status: String,
     /// The status of each of the resource's copies: primaries, standbys and replicas.
     pub members: Vec<ResourceStatus>,
@@ -37,7 +37,7 @@ pub struct Resource {
 }
 
 impl Resource {
-    /// The resources of a region.
+    /// Lists a region's DB instances, clusters and caches.
     pub fn all(region: &RegionStatus, view: &View) -> Result<Vec<Resource>, CatalogError> {
         let instances = view.list::<Instance>()?;
         let caches = view.list::<Cache>()?;
@@ -77,7 +77,7 @@ impl Resource {
         self.members.len() + segments
     }
 
-    /// How many of its copies are ready.
+    /// The number of the resource's copies that are ready: its ready members, plus the healthy segments of its volume.
     pub fn copies_ready(&self) -> usize {
         let segments = self.volume.as_ref().map_or(0, |v| v.count(Health::Sound));
         self.members.iter().filter(|m| is_ready(m)).count() + segments

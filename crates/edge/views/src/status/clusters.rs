@@ -17,7 +17,7 @@ pub(crate) const PAUSED: &str = "paused";
 /// A DB cluster.
 #[derive(Debug, Clone, Serialize)]
 pub struct ClusterStatus {
-    /// Its identifier.
+    /// The DB cluster identifier.
     pub id: String,
     /// Its status, as the API reports it.
     pub status: String,
@@ -62,7 +62,7 @@ pub(super) fn cluster(stored: &Stored<Cluster>) -> ClusterStatus {
     }
 }
 
-/// The members of a cluster.
+/// Builds one status row for each DB instance of an Aurora cluster.
 pub(super) fn members<'a>(
     stored: &Stored<Cluster>,
     session: &impl Fn(&NodeId) -> Option<&'a Session>,
@@ -114,7 +114,8 @@ fn row(
         },
         engine: engine.map(|engine| word(&engine)),
         epoch: cluster.epoch,
-        // All members share one volume, so any member that runs at the current epoch has every acknowledged commit.
+        // All DB instances of an Aurora cluster share one volume. So one that runs at the cluster's current epoch has every
+        // acknowledged commit.
         in_sync: engine == Some(does) && cluster.runs(member),
         lag_bytes: None,
         lag_ms: report.as_ref().and_then(|report| report.lag_ms),

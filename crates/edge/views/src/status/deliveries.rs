@@ -37,7 +37,8 @@ impl Deliveries {
         Deliveries(topic.into_iter().chain(logs).collect())
     }
 
-    /// The enabled event subscriptions, by the names that `quorate status` shows.
+    /// Lists the enabled RDS event subscriptions. Each has its label in `quorate status`, and the SNS topic to which it sends
+    /// events.
     pub(super) fn of_subscriptions(all: &[Stored<EventSubscription>]) -> Vec<(String, Deliveries)> {
         all.iter()
             .filter(|it| it.record.is_enabled)

@@ -21,16 +21,16 @@ use super::multi_az;
 use super::outlines::{self, Outline};
 use super::volumes::{self, ClusterVolume};
 
-/// A region.
+/// A snapshot of one region's status: its catalog leader, its nodes and its resources.
 #[derive(Debug, Clone, Serialize)]
 pub struct RegionStatus {
-    /// Its name.
+    /// The region's name.
     pub region: RegionName,
     /// The node that leads the catalog's Raft group.
     pub leader: NodeId,
-    /// The leader's term.
+    /// The Raft term of the catalog's leader.
     pub term: u64,
-    /// Its nodes.
+    /// The status of each of the region's nodes.
     pub nodes: Vec<NodeStatus>,
     /// One row for each member of each resource.
     pub resources: Vec<ResourceStatus>,
@@ -53,33 +53,33 @@ pub struct RegionStatus {
     pub tables: Vec<TableSurvey>,
 }
 
-/// A node.
+/// The status of one node of a region.
 #[derive(Debug, Clone, Serialize)]
 pub struct NodeStatus {
-    /// The node.
+    /// The node's id.
     pub node: NodeId,
-    /// Its zone.
+    /// The node's Availability Zone.
     pub zone: ZoneName,
-    /// Where it listens.
+    /// The address on which the node listens for RPCs.
     pub address: std::net::SocketAddr,
     /// Whether the node's session (lease) with the catalog's leader is still valid.
     pub alive: bool,
-    /// Whether it votes in the catalog.
+    /// Whether the node is a Raft voter of the region's catalog.
     pub voter: bool,
-    /// How long ago the leader last heard of it.
+    /// The time since the catalog's leader last heard from the node.
     pub silent_ms: Option<u64>,
-    /// The version of Quorate that it last started with.
+    /// The version of Quorate that the node last started with.
     pub version: String,
-    /// Its warnings for the operator, by their subjects.
+    /// The node's warnings for the operator, keyed by their subject.
     pub warnings: BTreeMap<String, String>,
 }
 
 /// The Sentinels on one node.
 #[derive(Debug, Clone, Serialize)]
 pub struct SentinelStatus {
-    /// The node.
+    /// The node on which the Redis Sentinels run.
     pub node: NodeId,
-    /// Its zone.
+    /// The Availability Zone of the Sentinels' node.
     pub zone: ZoneName,
     /// The address of the Sentinel for caches without transit encryption.
     pub address: Option<std::net::SocketAddr>,
@@ -89,44 +89,44 @@ pub struct SentinelStatus {
     pub caches: BTreeMap<String, Watched>,
 }
 
-/// One member of a resource.
+/// The status of one member of a DB instance, cluster or cache, such as a primary, standby or reader.
 #[derive(Debug, Clone, Serialize)]
 pub struct ResourceStatus {
-    /// Its identifier.
+    /// The member's identifier.
     pub id: String,
     /// The instance, cluster or cache that it is a member of.
     pub resource: String,
-    /// Its shard, in a cache.
+    /// The number of the member's shard, if it belongs to a cache.
     pub shard: Option<u16>,
     /// The kind of the member's resource.
     pub kind: &'static str,
-    /// Its status, as its API reports it.
+    /// The status that the AWS API reports for this member.
     pub status: String,
-    /// As in `primary`, `standby` or `reader`.
+    /// The member's role, as in `primary`, `standby` or `reader`.
     pub role: &'static str,
     /// The node that hosts the member; none until it is placed.
     pub node: Option<NodeId>,
-    /// Its zone.
+    /// The member's Availability Zone.
     pub zone: Option<ZoneName>,
     /// The member's state, as the catalog records it.
     pub state: String,
     /// The node's report on the engine; none when it does not report.
     pub engine: Option<String>,
-    /// The epoch of the member's instance, cluster or cache.
+    /// The failover epoch of the member's instance, cluster or cache.
     pub epoch: Epoch,
     /// Whether the member is in sync with the primary.
     pub in_sync: bool,
-    /// How far it is behind, in bytes of log.
+    /// The member's replication lag, in bytes of log.
     pub lag_bytes: Option<u64>,
-    /// How far it is behind, in time.
+    /// The member's replication lag, in milliseconds.
     pub lag_ms: Option<u64>,
     /// The free part of a DB instance's storage.
     pub free_storage_bytes: Option<u64>,
-    /// Where it listens.
+    /// The address on which the member's engine listens.
     pub address: Option<std::net::SocketAddr>,
-    /// The port of its endpoint.
+    /// The port of the member's endpoint.
     pub endpoint_port: u16,
-    /// The address of its endpoint, where it has one of its own.
+    /// The IP address of the member's endpoint, if that has one of its own.
     pub endpoint_host: Option<std::net::IpAddr>,
     /// A sentence that describes the member's problem, if it has one.
     pub detail: Option<String>,

@@ -28,7 +28,7 @@ pub struct ClusterVolume {
     pub writer: Option<String>,
     /// The detail of the cluster's status, if it has one.
     pub detail: Option<String>,
-    /// Bytes that fit into each of the first protection groups.
+    /// The capacity of each of the volume's initial protection groups, in bytes.
     pub(crate) group_bytes: u64,
     /// The volume's log positions; none while no writer has it open.
     pub log: Option<LogStatus>,
@@ -57,10 +57,10 @@ pub struct LogStatus {
     pub rate: Option<LogRate>,
 }
 
-/// How fast a log grows.
+/// The growth rate of an Aurora volume's redo log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct LogRate {
-    /// Records that are written each second.
+    /// The number of log records that the volume's writer produces each second.
     pub records_per_s: u64,
     /// Payload bytes written each second.
     pub payload_bytes_per_s: u64,
@@ -68,10 +68,10 @@ pub struct LogRate {
     pub sent_bytes_per_s: u64,
 }
 
-/// A protection group.
+/// The status of one protection group of an Aurora volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct GroupStatus {
-    /// Its number in the volume.
+    /// The protection group's index in the volume.
     pub group: GroupIndex,
     /// The protection group's membership epoch, which grows whenever its set of segments changes.
     pub membership: MembershipEpoch,
@@ -90,14 +90,14 @@ pub struct Replacement {
     pub incoming: SegmentPlace,
 }
 
-/// One segment.
+/// The status of one segment, which is one copy of a protection group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct SegmentStatus {
     /// The segment's copy number in its protection group.
     pub copy: u32,
-    /// The node that has it.
+    /// The node that holds the segment.
     pub node: NodeId,
-    /// That node's zone.
+    /// The zone of the node that holds the segment.
     pub zone: ZoneName,
     /// The segment complete LSN; none while the segment is unreachable.
     pub scl: Option<Lsn>,
@@ -106,9 +106,9 @@ pub struct SegmentStatus {
     /// Whether the segment stores pages as well as log. On each node, only one segment of a protection group does. None while it is
     /// unreachable.
     pub has_pages: Option<bool>,
-    /// How many LSNs the segment is behind its group's durable point. None while it is unreachable.
+    /// How many LSNs the segment lags behind its protection group's durable LSN. None while the segment is unreachable.
     pub behind: Option<u64>,
-    /// Its state.
+    /// The segment's health, such as in sync, repairing or unreachable.
     pub health: Health,
     /// The progress of the segment's repair, while one is running.
     pub repair: Option<Progress>,
@@ -118,7 +118,7 @@ pub struct SegmentStatus {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Health {
-    /// In sync with its protection group.
+    /// The segment is in sync with its protection group.
     Sound,
     /// The segment is being filled from its peers for the first time.
     Filling,
@@ -391,7 +391,7 @@ mod tests {
         assert_eq!(
             rows,
             [
-                // Four segments report their LSNs, and 90 is the highest that a write quorum has.
+                // Four segments report their LSNs. The highest LSN that a write quorum has is 90, and lag is measured from there.
                 (0, Some(0), Health::Sound),
                 (1, Some(0), Health::Sound),
                 (2, Some(0), Health::Sound),
@@ -410,7 +410,7 @@ mod tests {
             (&[100, 100, 100, 100, 40, 7][..], Some(100), 100),
             // This protection group's last record is below the volume durable LSN.
             (&[70, 70, 70, 70, 70, 70], Some(100), 70),
-            // Records above the VDL need not be on any segment.
+            // A segment does not count as lagging for records above the volume durable LSN (VDL).
             (&[110, 110, 110, 110, 110, 100], Some(100), 100),
             (&[100, 90], Some(100), 100),
             (&[100, 90], None, 100),

@@ -111,7 +111,7 @@ impl Host {
                 }
             }
         };
-        // A message that is unfinished at the timeout is answered as refused. It may still take effect later.
+        // A Raft message that is still being handled at the timeout is answered as refused. It may still take effect later.
         let _ = tokio::time::timeout(ANSWER_TIMEOUT, all).await;
         let from = self.hub.pulse;
         // If storage failed meanwhile, fail the whole batch of messages, even those that were already handled.

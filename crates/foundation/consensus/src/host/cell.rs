@@ -33,8 +33,8 @@ const PROBE_TIME: Duration = Duration::from_millis(1_000);
 /// How long a leader suspends its leadership during a transfer to another voter.
 const YIELD_TIME: Duration = Duration::from_millis(1_500);
 
-/// The deadline until which the leader sends full Raft heartbeats, whose replies openraft sees, instead of one-way commit index
-/// updates.
+/// The time until which a Raft leader probes its followers with full heartbeats, whose replies openraft sees. Otherwise it sends
+/// only one-way updates of the commit index.
 #[derive(Default)]
 pub(crate) struct Probe {
     until: AtomicU64,
@@ -76,7 +76,7 @@ pub(crate) struct Cell {
     pub(crate) renewing: AtomicBool,
     pub(crate) proposals: mpsc::Sender<Proposal>,
     pub(crate) proposer: Mutex<Option<AbortHandle>>,
-    /// A snapshot is being loaded: openraft answers nothing meanwhile.
+    /// Whether this replica is installing a Raft snapshot. openraft answers no request meanwhile.
     pub(crate) loading: AtomicBool,
     /// The number of membership changes in progress. The leader takes no read lease during one.
     pub(crate) changes: AtomicUsize,
@@ -85,7 +85,7 @@ pub(crate) struct Cell {
     server: watch::Receiver<ServerMetrics>,
 }
 
-/// The components from which a replica is built.
+/// The arguments for constructing one host's replica of a Raft group.
 pub(crate) struct Parts {
     pub(crate) id: GroupId,
     pub(crate) hub: Arc<Hub>,
@@ -198,7 +198,7 @@ impl Cell {
         }
     }
 
-    /// The voters and learners.
+    /// The Raft group's members, both voters and learners.
     pub(crate) fn nodes(&self) -> BTreeMap<VoterId, Voter> {
         let server = self.server.borrow();
         let nodes = server.membership_config.nodes();
@@ -233,7 +233,7 @@ impl Cell {
         *self.yielding() = None;
     }
 
-    /// Whether proposals are queued for the log. They are appended once the previous ones are committed.
+    /// Whether proposed commands are queued for this group's Raft log. They are appended once the previous entry is committed.
     pub(crate) fn more_waits(&self) -> bool {
         self.proposals.capacity() < self.proposals.max_capacity()
     }
@@ -261,7 +261,8 @@ impl Cell {
         KeptLog(self.kept.clone())
     }
 
-    /// Flushes the state machine and truncates the log, if a flush is due.
+    /// Flushes the replica's state machine to disk and truncates its Raft log, if a flush is due and no `KeptLog` guard prevents
+    /// it.
     pub(crate) async fn flush_if_due(&self) {
         if self.kept.load(Ordering::Acquire) == 0 && self.pace.take() {
             // This fails only if the replica has stopped.
@@ -269,9 +270,9 @@ impl Cell {
         }
     }
 
-    /// Asks the other voters in turn to take over leadership, until one accepts.
+    /// Asks the Raft group's other voters in turn to start an election, until one agrees.
     pub(crate) async fn leave_to_others(&self) {
-        /// Timeout for asking one voter to take over.
+        /// The timeout for asking one voter to start an election.
         const WAIT: Duration = Duration::from_millis(300);
         for (id, voter) in self.nodes() {
             if id == self.own() {

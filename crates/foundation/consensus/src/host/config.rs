@@ -110,7 +110,7 @@ pub struct HostConfig {
     pub keep_entries: u64,
     /// An artificial apply delay on followers, for observing replication lag.
     pub follower_delay: Duration,
-    /// Broken links and disks, for tests and drills.
+    /// The injected network and disk faults, for tests and drills.
     #[doc(hidden)]
     pub faults: Arc<Faults>,
 }

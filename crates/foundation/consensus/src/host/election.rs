@@ -19,7 +19,7 @@ pub(crate) enum Seen {
         leader: VoterId,
         /// When the leader's host was last heard from.
         heard: BootTime,
-        /// When the leader's process was seen to restart or exit, either of which ends its leadership.
+        /// When this replica saw the Raft leader's process restart or exit. Either event ends that leadership.
         gone: Option<BootTime>,
     },
 }
@@ -27,7 +27,7 @@ pub(crate) enum Seen {
 /// A replica's election timeouts, randomized so that not all campaign at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Patience {
-    /// The normal election timeout: how long the leader's host may be silent, or the group leaderless.
+    /// The normal election timeout: how long the leader's host may be silent, or the Raft group may have no leader.
     pub(crate) silence: Duration,
     /// The election timeout after the leader's process has restarted or exited.
     pub(crate) restart: Duration,

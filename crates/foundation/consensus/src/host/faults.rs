@@ -16,7 +16,7 @@ pub struct Faults {
 }
 
 impl Faults {
-    /// Drops everything that this host and the other one send each other.
+    /// Injects a network partition: drops all Raft messages between this host and `peer`, in both directions.
     pub fn cut(&self, peer: VoterId) {
         self.cut.lock().expect("no holder panics").insert(peer);
     }

@@ -22,14 +22,14 @@ use crate::types::{Voter, VoterId};
 /// Interval for polling the progress of a membership change.
 const CHANGE_PAUSE: Duration = Duration::from_millis(20);
 
-/// Each replica's replication progress.
+/// The replication progress of a Raft group, as this node's replica knows it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
     /// On the leader: the index up to which each voter and learner has the leader's log. Empty elsewhere.
     pub matched: BTreeMap<VoterId, u64>,
     /// The index up to which the log is known to be committed and applied here.
     pub committed: u64,
-    /// The index of the last entry of the log here.
+    /// The index of the last entry in this replica's Raft log.
     pub last: u64,
 }
 
@@ -194,7 +194,7 @@ impl HostedGroup {
         self.cell.nodes().remove(&id)
     }
 
-    /// Whether the group's committed membership, as this replica knows it, is exactly these voters, without learners.
+    /// Whether the Raft group's committed membership is exactly these voters, without learners, as far as this replica knows.
     #[must_use]
     pub fn is_made_of(&self, voters: &BTreeSet<VoterId>) -> bool {
         let server = self.cell.server();
@@ -266,7 +266,7 @@ impl HostedGroup {
         Ok(())
     }
 
-    /// Waits until the learners among `wanted` have nearly all of the log.
+    /// Waits until the Raft learners among `wanted` have replicated nearly all of the leader's log.
     async fn catch_up(&self, wanted: &BTreeSet<VoterId>) -> Result<(), GroupError> {
         loop {
             self.cell.leading()?;

@@ -1,4 +1,4 @@
-//! A node's multi-Raft host, which starts, monitors and stops its replicas of Raft groups.
+//! A node's multi-Raft host, which starts, monitors and stops the node's replicas of Raft groups.
 
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -101,7 +101,7 @@ impl Drop for Starting<'_> {
 }
 
 impl Host {
-    /// Opens the host whose log is in `folder`, or makes it there.
+    /// Opens the multi-Raft host whose shared log is in `folder`, and creates that log if it is missing.
     ///
     /// # Errors
     /// `Unavailable` when the log cannot be read, or another process has it open.
@@ -342,7 +342,7 @@ impl Host {
         }
     }
 
-    /// The group, if it runs here.
+    /// This node's replica of the Raft group `id`, if it is running.
     #[must_use]
     pub fn group(&self, id: GroupId) -> Option<HostedGroup> {
         self.registry.get(id).map(|cell| HostedGroup { cell })

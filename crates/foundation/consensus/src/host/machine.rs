@@ -11,8 +11,9 @@ pub struct Command<'a> {
     pub bytes: &'a [u8],
 }
 
-/// One partition's store; knows nothing of Raft. Total and deterministic: the same commands give the same state and
-/// answers everywhere. An error stops the host: it means that the store cannot be trusted.
+/// A Raft group's state machine that keeps its state on disk, such as one DynamoDB partition. It knows nothing of Raft. It must
+/// handle every command deterministically, so that all replicas get the same state and answers. An error stops the Raft host,
+/// because the stored state cannot be trusted.
 pub trait DurableMachine: Send + Sync + 'static {
     /// The stored applied position: the opaque bytes last passed to `apply` or `read_snapshot`. None if the store is empty.
     ///
@@ -24,8 +25,9 @@ pub trait DurableMachine: Send + Sync + 'static {
     /// during that.
     fn is_complete(&self) -> bool;
 
-    /// Applies commands in order, atomically together with `mark`, the applied position; one answer per command. Not synced.
-    /// Called with no command when only the mark moves. Runs on an async thread: it must not wait long.
+    /// Applies Raft commands in order, and stores the applied log position `mark` atomically with them. Returns one answer for each
+    /// command. Does not fsync. `commands` is empty when only the position advances. It runs on an async thread, so it must not
+    /// block for long.
     ///
     /// # Errors
     /// When the store cannot be written.

@@ -37,9 +37,9 @@ pub(crate) struct BundleAnswer {
 /// A request from one replica of a Raft group to another.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Ask {
-    /// Store and commit entries.
+    /// Raft's `AppendEntries`: asks the replica to store log entries, and tells it the commit index.
     Append(AppendRequest),
-    /// Vote for a candidate.
+    /// Raft's `RequestVote`: asks the replica to vote for a candidate.
     Vote(VoteRequest),
     /// Asks a follower to promise this leader not to vote for another candidate for a while, which backs the leader's read lease.
     Confirm(LeaderId),
@@ -49,10 +49,10 @@ pub(crate) enum Ask {
     Campaign,
 }
 
-/// The answer to a message.
+/// A Raft replica's response to a request from another replica of its group.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Answer {
-    /// The message was refused, or not handled in time.
+    /// The replica refused the Raft message, or did not handle it in time.
     Refused(String),
     Append(AppendResponse),
     Vote(VoteResponse),

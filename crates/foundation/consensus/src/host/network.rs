@@ -29,7 +29,7 @@ type AskError = RPCError<VoterId, Voter, RaftError<VoterId>>;
 
 /// How long to wait for an unresponsive peer before reporting it to openraft, which then retries.
 const SILENT_WAIT: Duration = Duration::from_millis(APPEND_TIMEOUT_MS - 200);
-/// Shortest and longest pause after an error.
+/// The minimum and maximum backoff after a failed Raft RPC.
 const BACKOFF_MS: (u64, u64) = (20, 640);
 /// Retry delays for a new group's first vote request. Replicas start at slightly different times, and a retry is quicker than a
 /// second election.
@@ -45,7 +45,7 @@ pub(crate) struct Network {
     pub(crate) snapshots: Arc<SnapshotSender>,
 }
 
-/// One group's client for one peer.
+/// The RPC client with which one Raft group's replica calls one of its peers.
 pub(crate) struct Peer {
     hub: Arc<Hub>,
     post: Arc<PeerClient>,

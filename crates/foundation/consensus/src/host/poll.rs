@@ -27,9 +27,9 @@ const GREETING_WAIT: Duration = Duration::from_secs(4);
 enum Role {
     /// This replica is the leader, or not a voter, so it starts no election.
     Idle,
-    /// No membership is known: the group is not formed here.
+    /// This replica knows no membership of its Raft group, so the group has not been formed here yet.
     Unformed,
-    /// A voter without a leader.
+    /// This replica is a voter, and knows of no leader.
     Alone,
     /// A follower. Holds its leader's id, and whether that leader is still a voter.
     Follows(VoterId, bool),
@@ -41,7 +41,7 @@ pub(crate) enum Action {
     Rest,
     /// Ask for votes.
     Campaign,
-    /// Write the first membership, and ask for votes.
+    /// Form the Raft group: write its initial membership, and start an election.
     Form,
 }
 
@@ -55,8 +55,8 @@ pub(crate) struct LeaderWatch {
     since: BootTime,
     /// The Raft leader that this replica last heard from, and the incarnation of that leader's process.
     followed: Option<(LeaderId, u64)>,
-    /// The Raft vote found on disk at startup, while its leader is not yet known to be alive. Cleared once any leader is heard
-    /// from, or once that leader's host sends this host a snapshot.
+    /// The Raft vote that was on disk at startup, kept while the leader that it names is not yet known to be alive. It is cleared
+    /// once any leader is heard from, or once that leader's host sends this host a snapshot.
     remembered: Option<Vote>,
     sent_at: BootTime,
     /// Whether another voter was found to have a longer log since this replica last campaigned.
@@ -104,7 +104,8 @@ impl LeaderWatch {
         self.followed = Some((leader, incarnation));
         self.remembered = None;
         if self.outranked {
-            // Return to the normal election timeout: the leader will bring this replica's log up to date.
+            // This replica had delayed its elections, because another voter's log is longer. Return to the normal election timeout,
+            // since the leader will bring this log up to date.
             self.draw_patience();
         }
     }
@@ -161,7 +162,8 @@ impl LeaderWatch {
         }
         self.sent_at = now;
         self.quick_tries = match seen {
-            // Allow quick retries: other replicas campaign too when a leader dies, and votes may be split.
+            // The leader is known to be dead, so allow some elections with a short timeout. Other replicas campaign too, and the
+            // votes may be split.
             Seen::Leader { gone: Some(_), .. } => SUCCEED_TRIES,
             _ => self.quick_tries.saturating_sub(1),
         };

@@ -48,7 +48,7 @@ pub(crate) struct Heard {
     pub(crate) ended: Option<BootTime>,
 }
 
-/// The state that all of a host's peer clients share.
+/// The state that a Raft host shares among its RPC clients for all peers.
 pub(crate) struct Hub {
     pub(crate) own: Voter,
     pub(crate) pulse: Pulse,
@@ -140,7 +140,7 @@ struct Outgoing {
     waiting: Waiting,
 }
 
-/// The recipient of a message's response.
+/// The handling of a peer's response to a queued Raft message.
 enum Waiting {
     /// A caller waits for the response.
     Asker(oneshot::Sender<Result<Answer, CallError>>),
@@ -210,7 +210,7 @@ impl PeerClient {
         let _ = self.heard.subscribe().wait_for(fresh).await;
     }
 
-    /// Sends a message and waits for its answer.
+    /// Queues a Raft message of one group for the peer, and waits for the response.
     pub(crate) async fn ask(
         self: &Arc<Self>,
         group: GroupId,

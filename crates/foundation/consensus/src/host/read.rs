@@ -68,7 +68,7 @@ impl Cell {
             if let Some(permit) = self.confirm(leader).await {
                 return Ok(permit);
             }
-            // No quorum confirmed: fail if another replica leads, and otherwise retry.
+            // No quorum confirmed this replica's leadership. Fail the read if it is no longer the leader, and otherwise retry.
             self.leading()?;
             tokio::time::sleep(ROUND_PAUSE).await;
         }
@@ -115,10 +115,11 @@ impl Cell {
         }
     }
 
-    /// Confirms leadership with a quorum, whose voters promise not to vote for a while. That gives a read lease, counted from
-    /// before the request.
+    /// Has a quorum of voters confirm this replica's leadership, and promise not to vote for another for a while. That gives the
+    /// leader a read lease, which counts from when it sent the request.
     ///
-    /// During a membership change or after slow replies, it authorizes only one time-limited read, as Raft's ReadIndex does.
+    /// During a membership change or after slow replies, the result is instead a permit for one time-limited read, as with Raft's
+    /// `ReadIndex`.
     async fn confirm(self: &Arc<Self>, leader: LeaderId) -> Option<ReadPermit> {
         let membership = self.server().borrow().membership_config.clone();
         let sent_at = BootTime::now();

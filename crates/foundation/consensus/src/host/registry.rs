@@ -11,7 +11,7 @@ use crate::types::VoterId;
 /// Delay between the heartbeats that successive groups send to a restarted peer.
 const GREETING_PAUSE: Duration = Duration::from_millis(1);
 
-/// Groups by number.
+/// The replicas of Raft groups that run on this host, by group number.
 #[derive(Default)]
 pub(crate) struct Registry {
     cells: RwLock<HashMap<GroupId, Arc<Cell>>>,

@@ -28,7 +28,7 @@ pub(crate) struct SnapshotSender {
 }
 
 impl SnapshotSender {
-    /// A sender that keeps snapshots in `folder` while they are sent.
+    /// Creates the sender of Raft snapshots. It keeps each snapshot's file in `folder` during the transfer.
     pub(crate) fn new(hub: &Arc<Hub>, folder: PathBuf) -> SnapshotSender {
         SnapshotSender {
             hub: Arc::downgrade(hub),

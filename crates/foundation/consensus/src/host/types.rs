@@ -1,4 +1,4 @@
-//! openraft's types as hosted groups use them.
+//! openraft's type configuration for the Raft groups that share one host and one log.
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,7 +21,8 @@ impl fmt::Display for GroupId {
 }
 
 openraft::declare_raft_types!(
-    /// Commands and their answers are bytes to Raft, several in an entry.
+    /// openraft's type configuration for a host's groups. A log entry holds several commands, and its response their answers, all
+    /// as opaque bytes.
     pub(crate) Types:
         D = Payload,
         R = Answers,
@@ -85,7 +86,7 @@ impl Payload {
         self.bytes.len()
     }
 
-    /// The commands, or None when the bytes are not of this form.
+    /// Splits a Raft log entry's payload into its length-prefixed commands. None if it is malformed.
     pub(crate) fn commands(&self) -> Option<Vec<&[u8]>> {
         let mut rest = &self.bytes[..];
         let mut commands = Vec::new();
@@ -126,7 +127,7 @@ impl<'de> Deserialize<'de> for Payload {
     }
 }
 
-/// One answer for each command of an entry.
+/// The state machine's answers to a Raft log entry, one for each of its commands.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Answers(pub(crate) Vec<Vec<u8>>);
 

@@ -32,7 +32,7 @@ const SKIPS_MAX: usize = 20;
 const HEARD_WITHIN: Duration = Duration::from_millis(500);
 const RUNS_FOR: Duration = Duration::from_secs(5);
 
-/// Sends heartbeats to each peer.
+/// Periodically sends this Raft host's heartbeat to each peer host.
 pub(super) async fn pulse(hub: Arc<Hub>, every_ms: u64) {
     let mut ticks = tokio::time::interval(Duration::from_millis(every_ms));
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -49,7 +49,7 @@ pub(super) async fn pulse(hub: Arc<Hub>, every_ms: u64) {
     }
 }
 
-/// Polls for groups whose leader is gone.
+/// Periodically checks this host's Raft groups for a leader that is gone.
 pub(super) async fn poll(hub: Arc<Hub>, poison: Arc<Poison>) {
     let mut ticks = tokio::time::interval(POLL_EVERY);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

@@ -19,7 +19,7 @@ pub trait Network: Send + Sync {
     fn carry(&self, to: &Voter, method: &'static str, question: Vec<u8>) -> Carried;
 }
 
-/// The transport of a host's RPCs.
+/// The transport of a multi-Raft host's RPCs: real or simulated.
 pub(crate) enum Way {
     Caller(Arc<Caller>),
     Simulated(Arc<dyn Network>),

@@ -84,7 +84,7 @@ impl Admission {
         })
     }
 
-    /// Whether this voter answers the messages of its group.
+    /// Whether this voter may take part in its Raft group, and so answers the group's messages.
     pub(crate) fn takes_part(&self) -> bool {
         *self.takes_part.borrow()
     }

@@ -50,7 +50,7 @@ pub(crate) enum Recognition {
 /// The conclusion that a voter with an empty log draws from all others' answers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// Not all other voters have answered yet.
+    /// The voter cannot decide yet whether it has lost a log, because some other voters have not answered.
     Wait,
     /// This voter never had an earlier Raft log, so it bootstraps the group with the others. Holds the random ids of their logs.
     Founder(BTreeMap<VoterId, LogInstanceId>),
@@ -59,7 +59,8 @@ pub(crate) enum Verdict {
 }
 
 impl VoterRecord {
-    /// The initial record for a log that has none. `empty`: the log holds nothing at all.
+    /// Creates a voter's record for a Raft log that has none yet. `birth` is the log's random id, and `empty` says that the log
+    /// holds nothing.
     pub(crate) fn first(birth: LogInstanceId, empty: bool) -> VoterRecord {
         let standing = if empty {
             VoterStatus::Unsure
@@ -164,7 +165,7 @@ mod tests {
     struct World {
         random: StdRng,
         voters: BTreeMap<VoterId, VoterRecord>,
-        /// The answers that each voter got since its last start.
+        /// For each voter, the other voters' replies about its log id that it has received since its last start.
         heard: BTreeMap<VoterId, BTreeMap<VoterId, Option<Recognition>>>,
         /// The pairs of voters' logs that were in the group at the same time, and so may have formed a quorum.
         together: BTreeSet<((VoterId, LogInstanceId), (VoterId, LogInstanceId))>,

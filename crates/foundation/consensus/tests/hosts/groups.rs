@@ -1,4 +1,4 @@
-//! Groups over three hosts: agreement, elections, restarts, reads.
+//! Tests of Raft groups on three hosts: agreement, elections, restarts and reads.
 
 use std::time::{Duration, Instant};
 
@@ -104,7 +104,8 @@ async fn a_leader_whose_process_is_known_to_have_ended_is_replaced_before_its_si
     for at in [1, 2] {
         world.host(at).peer_ended(world.voter(0).id());
     }
-    // The write's deadline is half the election timeout, so success proves that the election did not wait for it.
+    // The write's deadline is half the election timeout. So a successful write proves that a new leader was elected before that
+    // timeout.
     assert_ne!(trio.write("a=2").await, 0);
     world.stop().await;
 }

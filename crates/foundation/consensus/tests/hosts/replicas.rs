@@ -1,4 +1,4 @@
-//! Replicas that come, go, fall behind and fail.
+//! Tests of Raft replicas that are added, are removed, fall behind or fail.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -12,7 +12,7 @@ fn files(folder: &std::path::Path) -> usize {
     std::fs::read_dir(folder).unwrap().count()
 }
 
-/// A configuration that truncates the log after only a few entries.
+/// A Raft host configuration that truncates the log after only a few entries.
 fn short_log() -> HostConfig {
     HostConfig {
         flush_every_entries: 10,
@@ -49,7 +49,8 @@ async fn a_replica_that_was_away_past_the_purge_gets_a_snapshot() {
     assert_eq!(state.values, trio.machines[leader].state().values);
     assert!(state.applies.values().all(|times| *times == 1));
 
-    // State from a snapshot survives a crash, and applying resumes from its position.
+    // State that a replica got from a snapshot must survive its crash, and it must resume applying the log at the snapshot's
+    // position.
     trio.crash(&mut world, 2).await;
     trio.write("later=1").await;
     trio.restart(&mut world, 2).await;
@@ -128,7 +129,7 @@ async fn a_change_that_cannot_end_gives_way_to_another() {
     trio.leader().await;
     trio.write("k=1").await;
     trio.crash(&mut world, 2).await;
-    // The new voter's node is up, but its replica never starts.
+    // Try to add a voter whose host is up, but whose replica is never started. The membership change must fail.
     let never = trio
         .group(0)
         .change_voters(world.voters([0, 1, 3]), Duration::from_millis(500));
@@ -165,7 +166,7 @@ async fn a_wiped_host_is_refilled_after_its_replica_has_left() {
         trio.machines[2].state().values,
         trio.machines[0].state().values
     );
-    // The rebuilt replica votes and acknowledges entries again.
+    // Crash another host. A write then succeeds only if the rebuilt replica votes and acknowledges entries again.
     trio.crash(&mut world, 0).await;
     trio.write("alone=1").await;
     trio.until_applied(2, "alone", "1").await;
@@ -183,14 +184,15 @@ async fn a_host_killed_while_a_snapshot_is_loaded_loads_it_at_its_start() {
     for n in 0..60 {
         trio.write(&format!("k{n}={n}")).await;
     }
-    // Interrupt the snapshot's install twice: on arrival, and again at the next start.
+    // Make two installs of the Raft snapshot fail halfway: the one on its arrival, and the one at the host's next start.
     trio.machines[2].loads_to_tear.store(2, Ordering::SeqCst);
     trio.restart(&mut world, 2).await;
     trio.write("late=1").await;
     let why = tokio::time::timeout(crate::world::DEADLINE, world.host(2).stopped()).await;
     assert!(why.unwrap().contains("cut short"));
     assert!(trio.machines[2].state().torn);
-    // No peer is left to resend the snapshot, and this replica's earlier votes and acknowledgements must still count.
+    // Crash all hosts, so that no peer can resend the snapshot. The replica must recover alone, since its earlier votes and
+    // acknowledgements still count.
     trio.crash(&mut world, 1).await;
     trio.crash(&mut world, 0).await;
     trio.crash(&mut world, 2).await;
@@ -276,7 +278,7 @@ async fn a_leader_that_is_stopped_leaves_the_group_to_others() {
     trio.leader().await;
     trio.write("k=1").await;
     trio.groups[0] = None;
-    // Only the replica stops: its host keeps sending heartbeats.
+    // Stop only this group's replica. Its host stays up, and keeps sending heartbeats.
     world
         .on(0, |host| async move { host.stop_group(GroupId(1)).await })
         .await;
@@ -300,7 +302,7 @@ async fn a_removed_group_leaves_no_log() {
         );
         removed.await.unwrap();
     }
-    // Reusing a removed group's id creates a new group, with a fresh log.
+    // Starting a group with the id of a removed one must create a new Raft group, with an empty log.
     let again = Trio::start(&world, 1, 2).await;
     assert_eq!(again.leader().await, 2);
     again.write("other=1").await;

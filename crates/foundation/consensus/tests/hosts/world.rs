@@ -30,11 +30,12 @@ pub(crate) struct State {
     pub(crate) values: BTreeMap<String, String>,
     /// How often each command was applied to this state, to detect double application.
     pub(crate) applies: BTreeMap<String, u64>,
-    /// Whether the install of a snapshot was interrupted.
+    /// Whether the install of a Raft snapshot was interrupted, which left this state incomplete.
     pub(crate) torn: bool,
 }
 
-/// A map: commands are `key=value`, answers the earlier value. Unflushed writes are lost after `crash`.
+/// A key-value state machine for tests. A command is `key=value`, and its answer is the key's previous value. `crash` discards
+/// unflushed writes.
 #[derive(Default)]
 pub(crate) struct Map {
     state: Mutex<State>,
@@ -42,7 +43,7 @@ pub(crate) struct Map {
     pub(crate) flushes: AtomicU64,
     pub(crate) snapshots_read: AtomicU64,
     pub(crate) fails: AtomicBool,
-    /// The number of upcoming snapshot installs to interrupt.
+    /// The number of upcoming installs of a Raft snapshot that must fail halfway.
     pub(crate) loads_to_tear: AtomicU64,
 }
 
@@ -55,7 +56,7 @@ impl Map {
         self.state.lock().unwrap().clone()
     }
 
-    /// Writes directly to the state, bypassing the log.
+    /// Writes a key directly into the state machine, bypassing the Raft log.
     pub(crate) fn put(&self, key: &str, value: &str) {
         let mut state = self.state.lock().unwrap();
         state.values.insert(key.to_owned(), value.to_owned());
@@ -226,7 +227,7 @@ impl World {
             .build()
             .unwrap();
         let started = runtime.spawn(async move {
-            // The previous host's tasks may briefly hold its log while they end.
+            // Retry opening the Raft log: the tasks of this node's previous Raft host may still hold it while they end.
             let host = eventually("the log is free", || async {
                 let opened = Host::open(own.clone(), &folder, config.clone(), caller.clone());
                 opened.await.ok()
@@ -332,7 +333,7 @@ pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     .await;
 }
 
-/// One group on the first three hosts.
+/// A test Raft group with one replica on each of the first three hosts.
 pub(crate) struct Trio {
     pub(crate) id: GroupId,
     pub(crate) machines: Vec<Arc<Map>>,

@@ -12,7 +12,7 @@ use quorate_cipher::{Cipher, EncryptionMark};
 use super::keyspace::{Guard, Keyspace};
 use crate::damage::damaged;
 
-/// The state that all handles of a database share.
+/// The encryption state that all handles of an encrypted fjall database share.
 pub(super) struct RowCipher {
     pub(super) cipher: Cipher,
     pub(super) has_old_values: AtomicBool,
@@ -36,7 +36,7 @@ impl RowCipher {
     }
 }
 
-/// A database. Cheap to clone.
+/// A fjall database with encrypted values. Cheap to clone.
 #[derive(Clone)]
 pub struct Database(Arc<Inner>);
 
@@ -48,7 +48,8 @@ pub(super) struct Inner {
 }
 
 impl Database {
-    /// As [`crate::Database::open`]. A folder encrypted with another key is refused, and stays unchanged.
+    /// Opens the encrypted database in `folder`, as [`crate::Database::open`] does. A folder encrypted with another key is refused,
+    /// and stays unchanged.
     pub fn open(
         folder: &Path,
         cipher: &Cipher,
@@ -91,7 +92,7 @@ impl Database {
         }
     }
 
-    /// The rows as they are now.
+    /// Takes a consistent snapshot of the database's rows.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         Snapshot(self.0.db.snapshot())
@@ -122,19 +123,19 @@ impl Batch {
         self.raw.remove(&rows.raw, key);
     }
 
-    /// The number of changes.
+    /// The number of inserts and removals in the write batch.
     #[must_use]
     pub fn len(&self) -> usize {
         self.raw.len()
     }
 
-    /// Whether there is no change.
+    /// Whether the write batch has no inserts or removals.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.raw.is_empty()
     }
 
-    /// Makes the changes, without a sync.
+    /// Commits the write batch atomically, without an fsync.
     pub fn commit(self) -> fjall::Result<()> {
         let _writing = self.row_cipher.writing();
         self.raw.commit()

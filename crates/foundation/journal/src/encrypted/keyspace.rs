@@ -1,4 +1,4 @@
-//! The rows of one keyspace.
+//! A wrapper of one fjall keyspace that encrypts and decrypts its values.
 
 use std::ops::RangeBounds;
 use std::sync::Arc;

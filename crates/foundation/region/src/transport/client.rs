@@ -32,10 +32,10 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 const REPLACED: &str = "its certificate does not count any more: another host has taken its place";
 
-/// Why a call has no answer.
+/// Why an RPC to another node failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
-    /// No connection: the request did not arrive.
+    /// No connection to the node could be made, so the request did not arrive.
     #[error("{node} cannot be reached: {why}")]
     Unreachable {
         /// The node that was called.
@@ -46,7 +46,7 @@ pub enum CallError {
     /// The connection broke or time ran out: the request may or may not have been acted on.
     #[error("{node} did not answer: {why}")]
     NoAnswer {
-        /// The node that was called.
+        /// The node that did not answer the RPC.
         node: NodeId,
         /// The cause of the failure.
         why: String,
@@ -54,7 +54,7 @@ pub enum CallError {
     /// The server rejected the request.
     #[error("{node} refused: {why}")]
     Refused {
-        /// The node that was called.
+        /// The node that refused the RPC.
         node: NodeId,
         /// The server's reason.
         why: String,

@@ -80,7 +80,7 @@ impl Outbox {
         self.waiting.lock().expect("no holder panics").ended
     }
 
-    /// Waits for frames and swaps them for the empty buffer.
+    /// Waits until outgoing frames are queued, and moves their bytes into the empty buffer `empty`.
     async fn take(&self, empty: &mut BytesMut) {
         loop {
             {

@@ -1,4 +1,4 @@
-//! The calling side of one connection: which calls wait for an answer.
+//! The client side of one RPC connection, which tracks the calls that await a response.
 
 use std::collections::HashMap;
 use std::io;
@@ -14,7 +14,7 @@ use super::MESSAGE_BYTES_MAX;
 use super::duplex::{self, NotSent, Outbox};
 use super::frame::{Frame, Kind, method_head};
 
-/// Why a request has no response. Only after `Lost` may it have arrived.
+/// Why an RPC request got no response. Only with `Lost` may the server have received the request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum AskError {
     #[error("the connection had ended")]
@@ -141,7 +141,7 @@ struct Asking<'a> {
 }
 
 impl Asking<'_> {
-    /// Removes the call without sending a cancellation.
+    /// Removes the RPC from the connection's pending calls, without sending the server a cancellation.
     fn forget(&self) {
         self.link.waiting().remove(&self.call);
     }

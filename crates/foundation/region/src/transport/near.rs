@@ -158,7 +158,7 @@ impl LocalListener {
     }
 }
 
-/// Tries to open a local connection to the server at the end of `link`.
+/// Tries to open a same-host connection, by Unix socket or in-memory pipe, to the RPC server that `link` reaches.
 pub(super) async fn find(link: &Link) -> Option<Connected> {
     let found = timeout(WORD_TIMEOUT, async {
         let answer = link.ask(METHOD, &[]).await.map_err(io::Error::other)?;

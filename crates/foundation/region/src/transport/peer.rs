@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::link::{Connected, Link};
 
-/// The last attempt that made no connection.
+/// The time and the error of the last failed attempt to connect to a node.
 struct Failed {
     at: Instant,
     why: String,

@@ -30,7 +30,7 @@ use crate::identity::{Identity, IdentityError, NEIGHBOUR_SUFFIX, node_name, peer
 /// Longest wait for a caller's handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The error for every request from a process with a revoked certificate.
+/// The error message for every RPC from a process whose certificate is revoked.
 pub(super) const NOT_COUNTED: &str = "this process's certificate does not count any more: another host has taken its place, or its token was revoked";
 
 /// The caller of an RPC: a process of the region or a linked region, proven by its certificate.
@@ -80,7 +80,7 @@ impl Requester {
         self.neighbour.as_ref()
     }
 
-    /// Whether the caller is this node.
+    /// Whether the RPC's caller is the node `node`, according to its certificate.
     #[must_use]
     pub fn is_node(&self, node: &NodeId) -> bool {
         self.has_name(&node_name(node))
@@ -246,7 +246,7 @@ impl RpcServer {
     }
 }
 
-/// Accepts local callers that got a token over TLS.
+/// Accepts RPC connections over Unix sockets and in-process pipes. Such a caller must first have got a token over TLS.
 async fn serve_near(listener: Option<LocalListener>, answers: Arc<Answers>) {
     let Some(listener) = listener else {
         return std::future::pending().await;

@@ -58,7 +58,7 @@ pub(crate) fn server_config(identity: &Identity) -> Result<Arc<ServerConfig>, Id
     Ok(Arc::new(config))
 }
 
-/// Calls only nodes that the region's CA vouches for.
+/// Builds the mutual TLS configuration of an RPC client. It accepts only nodes whose certificate chains to the region's CA.
 pub(crate) fn client_config(identity: &Identity) -> Result<Arc<ClientConfig>, IdentityError> {
     let (roots, chain, key) = parts(identity)?;
     let mut config = ClientConfig::builder_with_provider(provider())

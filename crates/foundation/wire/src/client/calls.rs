@@ -20,11 +20,11 @@ pub const CACHES: QueryApi = ("elasticache", "2015-02-02");
 
 /// The APIs of one region, as one account calls them.
 pub struct Client<'a> {
-    /// The services that this client can call.
+    /// The AWS service implementations in this process that the client can call.
     pub services: &'a [Arc<dyn Service>],
-    /// The region.
+    /// The region whose APIs are called.
     pub region: &'a RegionName,
-    /// The account.
+    /// The AWS account that makes the calls.
     pub account: &'a AccountId,
     /// Names the caller in logs.
     pub request_id: &'a str,
@@ -36,7 +36,7 @@ pub struct Client<'a> {
 pub struct Refused {
     /// HTTP's status.
     pub status: StatusCode,
-    /// AWS's code.
+    /// The error code in the service's response.
     pub code: String,
     action: String,
     message: String,

@@ -1,4 +1,4 @@
-//! Answers of XML and JSON APIs as one kind of tree, and the paths of filters into it. Pure.
+//! Represents the responses of both XML and JSON APIs as JSON trees, and looks up dotted paths in them, as filters need. Pure.
 
 use quick_xml::Reader;
 use quick_xml::events::Event;

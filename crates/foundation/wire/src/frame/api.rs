@@ -24,7 +24,7 @@ pub trait Api: Sized + Send + Sync {
     const CODES: Codes;
     /// The operations that the service offers.
     type Op: Operations;
-    /// The operations' request parameters.
+    /// The type that holds the parsed request parameters of the service's operations.
     type Input: Input;
 
     /// The operation's name, and its request parameters.
@@ -38,7 +38,7 @@ pub trait Api: Sized + Send + Sync {
         Side::Here
     }
 
-    /// The IAM permissions that the call requires, as [`Service::needs`] defines them.
+    /// The IAM permissions that this API call requires. See [`Service::needs`].
     fn permissions(
         &self,
         parsed: &Parsed<'_, Self>,
@@ -126,7 +126,7 @@ impl<A: Api> Service for A {
         match Parsed::read(call) {
             Ok(parsed) => self.route(&parsed),
             Err(Refusal::NotOffered(_)) => Side::There,
-            // Do not forward a malformed call, so that its client gets our parse error.
+            // Answer a malformed call here instead of forwarding it upstream, so that the client gets Quorate's parse error.
             Err(_) => Side::Here,
         }
     }

@@ -1,4 +1,4 @@
-//! Requests, results and errors on the wire.
+//! Decodes requests, and encodes results and errors, in AWS's API protocols.
 
 use bytes::Bytes;
 use http::{HeaderValue, Response, StatusCode};
@@ -18,15 +18,15 @@ use crate::xml::Element;
 /// The protocol of a service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// JSON with `x-amz-target`.
+    /// AWS's JSON protocol, in which the header `x-amz-target` names the operation.
     Json,
     /// JSON 1.1, with Secrets Manager's spelling of errors.
     Json11,
-    /// REST with JSON.
+    /// AWS's REST protocol with JSON bodies.
     Rest,
-    /// Query, with the namespace of its answers.
+    /// AWS's Query protocol. Holds the XML namespace of the service's responses.
     Query(&'static str),
-    /// Query, JSON or CBOR, whichever the request uses.
+    /// AWS's Query, JSON or CBOR protocol, whichever the request uses. Holds the XML namespace of Query responses.
     Any(&'static str),
 }
 
@@ -39,7 +39,7 @@ pub enum Output {
 }
 
 impl Format {
-    /// The operation's name and its parameters, for Query and for JSON with a target.
+    /// Decodes a request in the Query protocol, or in JSON with `x-amz-target`. Returns the operation's name and its parameters.
     pub fn decode(self, call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
         if let Format::Query(_) = self {
             let form = Form::of_request(&call.target, &call.body)?;
@@ -60,7 +60,7 @@ impl Format {
         ))
     }
 
-    /// The answer to a call that was carried out.
+    /// Encodes a successful operation's result as an HTTP response in this protocol.
     #[must_use]
     pub fn success(self, call: &Call, operation: &str, output: Output) -> Response<Bytes> {
         let mut members = match output {

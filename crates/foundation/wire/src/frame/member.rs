@@ -87,7 +87,8 @@ impl Given {
     }
 }
 
-/// Coerces a value's type. Forms and query strings have only texts, and some encoders have only floats.
+/// Converts a request parameter's text or whole float to the JSON type that it stands for. Forms and query strings have only texts,
+/// and some encoders write all numbers as floats.
 fn retyped(given: &Value) -> Value {
     match (given.as_str(), given.as_f64()) {
         (Some(""), _) => Value::Null,
@@ -101,7 +102,7 @@ fn retyped(given: &Value) -> Value {
 
 /// One request parameter, which may be absent.
 pub struct Member<T> {
-    /// AWS's name.
+    /// The request parameter's name in AWS's API.
     pub name: &'static str,
     value: Option<T>,
     is_read: Option<Arc<AtomicBool>>,

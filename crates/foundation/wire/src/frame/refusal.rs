@@ -10,7 +10,7 @@ use crate::query::QueryError;
 /// The result of an operation.
 pub type Reply = Result<Value, Refusal>;
 
-/// A refusal, with a sentence for the caller.
+/// Why an API call is refused. Its message is returned to the caller.
 #[derive(Debug, thiserror::Error)]
 pub enum Refusal {
     /// The request body cannot be parsed in the service's protocol.

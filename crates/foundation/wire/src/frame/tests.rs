@@ -52,7 +52,8 @@ impl Api for Numbers {
     }
 }
 
-/// The answer, with its header of ignored parameters as `Ignored`.
+/// Calls the sample service, and returns its JSON response. The header that lists ignored parameters is added as the field
+/// `Ignored`.
 fn ask(operation: &str, members: &Value) -> Value {
     let mut answering = Numbers.call(Call {
         region: "us-east-1".parse().unwrap(),

@@ -56,9 +56,9 @@ impl Field for Vec<String> {
 
 /// A catalog record that stores request parameters by their AWS names. [`holder!`](crate::holder) implements it.
 pub trait Holder {
-    /// A parameter's value.
+    /// The stored value of the request parameter `name`, as a list of strings.
     fn member(&self, name: &str) -> Vec<String>;
-    /// Sets a parameter's value.
+    /// Stores the value of the request parameter `name` in the record.
     fn set_member(&mut self, name: &str, texts: &[String]);
 }
 

@@ -10,7 +10,7 @@ use crate::query::Params;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Handling {
-    /// The parameter has the same effect as at AWS.
+    /// The request parameter has the same effect in Quorate as at AWS.
     ActedOn,
     /// The parameter is stored, and returned where AWS returns it, but has no effect.
     Recorded,
@@ -21,7 +21,7 @@ pub enum Handling {
 /// Checks a text. The error is a sentence for the user.
 type Check = fn(&str) -> Result<(), String>;
 
-/// The type of a parameter, with its bounds.
+/// The type of an API request parameter, with its allowed values.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Kind {
     /// The action's handler parses the parameter itself.
@@ -32,9 +32,9 @@ pub(super) enum Kind {
     Number(i64, i64),
     Words(&'static [&'static str]),
     Text(Check),
-    /// A list of texts, with the name of its items.
+    /// The request parameter is a list of strings. Holds the name that the request gives the list's items.
     List(&'static str),
-    /// Any type. All its values are kept, unchecked.
+    /// The request parameter may have any type. All its values are stored without validation.
     Any,
 }
 
@@ -44,7 +44,8 @@ pub struct Row {
     pub(super) name: &'static str,
     /// The names of the other request parameters that share this definition.
     pub(super) further_names: &'static [&'static str],
-    /// The actions that accept the parameter, by their one-letter codes; `*` for all actions of its table.
+    /// The API actions that accept this request parameter, by their one-letter codes. `*` means all actions of this table of
+    /// parameters.
     actions: &'static str,
     pub(super) fate: Handling,
     pub(super) kind: Kind,
@@ -118,7 +119,7 @@ pub const fn refused(
     }
 }
 
-/// A parameter that is refused unless it has one of these values. The first one is its default.
+/// Defines a request parameter that fails the request unless it has one of these values. The first value is its default.
 #[must_use]
 pub const fn only(
     name: &'static str,
@@ -181,7 +182,7 @@ pub const fn any(name: &'static str, actions: &'static str) -> Row {
     row(name, actions, Kind::Any).recorded()
 }
 
-/// The most items of a list.
+/// The maximum number of items in a request parameter that is a list.
 const ITEMS_MAX: usize = 64;
 /// The most bytes of a text or an item: AWS's bound for ARNs.
 const TEXT_BYTES_MAX: usize = 2_048;
@@ -223,7 +224,7 @@ impl Row {
         }
     }
 
-    /// Includes the parameter in responses.
+    /// Includes this request parameter's value in API responses, under the same name.
     #[must_use]
     pub const fn in_response(self) -> Row {
         self.in_response_as(self.name)
@@ -238,7 +239,7 @@ impl Row {
         }
     }
 
-    /// Leaves the parameter out of the generated response fields.
+    /// Leaves this request parameter out of the fields that are added to API responses automatically.
     #[must_use]
     pub const fn hidden(self) -> Row {
         Row {

@@ -14,7 +14,7 @@ use crate::xml::Element;
 /// An action with its parameters, as the client sent them.
 #[derive(Debug, Clone)]
 pub struct Request<'a> {
-    /// As in `CreateDBInstance`.
+    /// The API action's name, as in `CreateDBInstance`.
     pub action: &'a str,
     /// The request's parameters.
     pub params: Params<'a>,
@@ -23,15 +23,15 @@ pub struct Request<'a> {
 /// One parameter of one action, for listings.
 #[derive(Debug, Clone, Serialize)]
 pub struct Listed {
-    /// The kind of resource.
+    /// The kind of resource that the API action is about, as in `DB instances`.
     pub resource: &'static str,
-    /// The action.
+    /// The API action's name.
     pub action: &'static str,
-    /// The parameter.
+    /// The request parameter's name.
     pub member: &'static str,
     /// Whether Quorate acts on the request parameter, only stores it, or refuses it.
     pub fate: Handling,
-    /// The values of the request parameter that are accepted, if all others are refused.
+    /// The only values that Quorate accepts for this request parameter, if it refuses all others.
     pub unless: &'static [&'static str],
     /// The advice in the error for a refused request parameter.
     pub remedy: Option<&'static str>,
@@ -50,10 +50,11 @@ pub struct Table {
 }
 
 impl Table {
-    /// Defines the request parameters of one kind of resource. `resource` is a plural, as in `DB instances`.
+    /// Defines the table of request parameters for one kind of resource. `resource` is a plural, as in `DB instances`.
     ///
-    /// Each API action has a letter, by which the parameter definitions (`rows`) name it. The first definition of a parameter for
-    /// an action wins, so a table can put its differences before another table's rows.
+    /// `actions` gives each API action a one-letter code, by which the parameter definitions in `rows` refer to it. If several rows
+    /// define a parameter for one action, the first wins. So a table can reuse another's rows, and put its own differences before
+    /// them.
     #[must_use]
     pub const fn new(
         resource: &'static str,
@@ -130,8 +131,8 @@ impl Table {
 
     fn reset(&self, record: &mut dyn Holder, is_reset: impl Fn(&Row) -> bool) {
         for (name, row, _) in self.entries() {
-            // Write only values that differ from the default, so that defaults are not stored in the record's map of extra
-            // parameters.
+            // Reset a parameter only if its value differs from the default. Otherwise the default would be stored needlessly in the
+            // record's map of extra parameters.
             if row.is_plain() && is_reset(row) && Self::value(row, record) != row.default_texts() {
                 record.set_member(name, &row.default_texts());
             }
@@ -220,7 +221,7 @@ impl Table {
         found.map(|(name, ..)| *name).collect()
     }
 
-    /// Every parameter of every action.
+    /// Lists every request parameter of every API action in this table, with how Quorate handles it.
     pub fn listing(&self) -> impl Iterator<Item = Listed> {
         self.actions.iter().flat_map(move |(_, action)| {
             self.of_action(action).map(move |(member, row)| Listed {

@@ -70,7 +70,8 @@ fn a_new_resource_has_what_was_asked_and_defaults_for_the_rest() {
 fn a_restore_inherits_only_what_the_rows_say() {
     let mut shed = created("Shelves=5&Locked=false&Colour=blue").unwrap();
     assert_eq!(SHEDS.without_effect(&shed), ["Colour"].into());
-    // The `Restore` action does not take the parameter `Locked`, so the request's value has no effect.
+    // The `Restore` action does not take the parameter `Locked`. So the restored resource keeps its source's value, and ignores the
+    // request's.
     with("Restore", "Locked=false", |request| {
         SHEDS.derive(request, &mut shed)
     })

@@ -1,4 +1,4 @@
-//! AWS's refusals, one function each: code, status and sentence.
+//! AWS's errors for a missing or invalid SigV4 signature. Each function builds one, with its code, HTTP status and message.
 
 use http::StatusCode;
 
@@ -110,7 +110,7 @@ pub(crate) fn unknown_key() -> FrontDoorError {
     refusal(StatusCode::FORBIDDEN, "InvalidClientTokenId", message)
 }
 
-/// The signature is not the one computed here.
+/// The error for a request whose signature differs from the one that the gateway computed.
 pub(crate) fn mismatch() -> FrontDoorError {
     does_not_match(
         "The request signature we calculated does not match the signature you provided. Check \
@@ -119,7 +119,7 @@ pub(crate) fn mismatch() -> FrontDoorError {
     )
 }
 
-/// `SignatureDoesNotMatch` with a sentence that says more.
+/// Builds a `SignatureDoesNotMatch` error with this message.
 pub(crate) fn does_not_match(message: impl Into<String>) -> FrontDoorError {
     refusal(
         StatusCode::FORBIDDEN,

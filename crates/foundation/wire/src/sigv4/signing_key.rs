@@ -43,7 +43,7 @@ pub(crate) struct SigningKeys {
 }
 
 impl SigningKeys {
-    /// The signing key of a scope.
+    /// Derives the SigV4 signing key of a credential scope from the secret key, or returns the cached one.
     pub(crate) fn derive(&self, scope: &Scope, secret: &Secret) -> [u8; 32] {
         let id = format!("{}/{}", scope.access_key, scope.to_text());
         let mut kept = self.kept.lock().expect("no holder of the lock panics");

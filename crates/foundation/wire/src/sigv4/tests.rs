@@ -134,7 +134,7 @@ fn requests_signed_by_botocore_are_taken() {
     assert_eq!(verified.scope.service, "rds");
 }
 
-/// From the "Signature Version 4 Test Suite" that AWS published.
+/// The test vectors are from AWS's published "Signature Version 4 Test Suite".
 #[test]
 fn published_vectors_are_taken() {
     for (method, target, signature) in [

@@ -37,7 +37,7 @@ pub const ELASTICACHE: Audience = Audience {
 
 /// The service, user and resource that a login token must match.
 pub struct Expected<'a> {
-    /// The service.
+    /// The AWS service for which the login token must be issued.
     pub audience: Audience,
     /// The database user that logs in.
     pub user: &'a str,

@@ -22,7 +22,7 @@ pub struct SignedRequest<'a> {
     pub target: &'a str,
     /// All headers, `host` among them.
     pub headers: &'a HeaderMap,
-    /// The whole body. That of a request to S3 is left to a [`Payload`].
+    /// The whole request body. An S3 request's body is verified separately, by a `Payload`.
     pub body: &'a [u8],
 }
 
@@ -31,11 +31,11 @@ pub struct SignedRequest<'a> {
 pub struct Verified {
     /// Access key, region and service of the signature.
     pub scope: Scope,
-    /// When it was signed.
+    /// When the request was signed.
     pub signed_at: RequestTime,
 }
 
-/// Checks signatures; keeps a bounded number of derived keys between requests.
+/// Verifies AWS Signature Version 4 signatures. It caches a bounded number of derived signing keys between requests.
 #[derive(Default)]
 pub struct Verifier {
     keys: SigningKeys,

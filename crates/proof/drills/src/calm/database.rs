@@ -21,10 +21,10 @@ pub struct CalmDatabase {
 }
 
 impl CalmDatabase {
-    /// Creates the one-row table that the drill updates.
+    /// Creates the one-row SQL table that the drill's client updates.
     ///
     /// # Errors
-    /// When the database cannot be reached or refuses.
+    /// When the database cannot be reached, or rejects the statements.
     pub async fn prepare(
         name: &'static str,
         target: DatabaseTarget,

@@ -120,7 +120,7 @@ struct Client {
     draws: Draws,
     /// The number of writes that this client has attempted.
     written: u64,
-    /// The last value seen for each key.
+    /// The value that this client last saw for each DynamoDB key.
     seen: BTreeMap<String, Option<u64>>,
     strong: Freshness,
 }

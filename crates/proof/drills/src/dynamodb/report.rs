@@ -41,9 +41,9 @@ pub struct DynamoDbVerdict {
     pub lost: u64,
     /// Appended items that are present more than once.
     pub repeated: u64,
-    /// Writes of unknown outcome.
+    /// The number of the drill's writes whose outcome is unknown.
     pub unknown: u64,
-    /// Writes and strong reads that surely failed.
+    /// The number of the drill's writes and strongly consistent reads that definitely failed.
     pub failed: u64,
     /// Whether each key's history is linearizable.
     pub linearizable: bool,
@@ -53,7 +53,7 @@ pub struct DynamoDbVerdict {
     pub longest_without_strong_read_ms: u64,
     /// The longest time without an answered eventual read, from the fault to the end.
     pub longest_without_eventual_read_ms: u64,
-    /// From the fault to the first acknowledgement of a write begun after it.
+    /// The time from the injected fault to the first acknowledgement of a write that began after it.
     pub fault_to_first_ack_ms: Option<u64>,
     /// The number of eventually consistent reads.
     pub eventual_reads: u64,
@@ -164,7 +164,7 @@ fn writes(history: &DynamoDbHistory) -> History {
     }
 }
 
-/// Start, end and whether it was answered, of each strong read.
+/// Lists the drill's strongly consistent reads, each as its start time, its end time, and whether it was answered.
 fn of_reads(history: &DynamoDbHistory) -> impl Iterator<Item = (u64, u64, bool)> {
     let reads = history
         .operations

@@ -1,4 +1,4 @@
-//! The drill's interface to a table.
+//! The interface through which the DynamoDB drill reads and writes its table.
 
 use quorate_base::ZoneName;
 use quorate_oracle::WriteId;
@@ -8,7 +8,7 @@ use crate::region::Boxed;
 /// How fresh a read is to be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Freshness {
-    /// `ConsistentRead`.
+    /// A strongly consistent read (`ConsistentRead`).
     Strong,
     /// An eventually consistent read.
     Eventual,

@@ -63,7 +63,7 @@ impl<'a> Story<'a> {
         self.lines.extend(events.into_iter().map(line));
     }
 
-    /// The lines of the drill's timeline, sorted by time.
+    /// Returns the lines of the drill's timeline, each with its time in milliseconds, sorted by that time.
     pub(crate) fn lines(mut self) -> Vec<(u64, String)> {
         self.lines.sort_by_key(|(at, _)| *at);
         self.lines

@@ -14,10 +14,10 @@ use crate::workload::{Session, WriteEnd};
 #[derive(Default)]
 struct Fake {
     rows: Mutex<Vec<WriteId>>,
-    /// When the fault was injected; writes end as unknown for a while from then on.
+    /// When the fault was injected into the mock region. For a while after that, writes end with an unknown outcome.
     fault_at: Mutex<Option<Instant>>,
     healed: Mutex<bool>,
-    /// Injected bug: the mock's failover loses the newest row.
+    /// Injected bug: the mock region's failover loses the newest row.
     loses: bool,
     /// Injected bug: writes never resume after the fault.
     stays_down: bool,

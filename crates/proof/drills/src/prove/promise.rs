@@ -1,6 +1,6 @@
 //! The guarantees that a service gives the clients of one database, shard or node during a fault.
 
-/// Which acknowledged writes may be gone after the fault.
+/// The acknowledged writes that a service's guarantees allow it to lose in the injected fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Loses {
     /// No acknowledged write may be lost.

@@ -149,11 +149,11 @@ pub(super) fn span(us: u64) -> String {
 /// The complete results of `quorate prove`.
 #[derive(Debug, Clone, Serialize)]
 pub struct Proof {
-    /// A sentence that names the executable, the machine and the date of this execution of `quorate prove`.
+    /// A sentence that names the executable, the machine and the date of this `quorate prove` run.
     pub setting: String,
     /// The overall verdict: broken if any scenario violated a guarantee, otherwise not run if any scenario was not run.
     pub verdict: RowVerdict,
-    /// The rows' results, in display order.
+    /// The results of the scenarios, in display order.
     pub rows: Vec<RowReport>,
 }
 

@@ -111,7 +111,7 @@ impl Row {
         }
     }
 
-    /// The scenario's guarantees. For Memcached, that is the promise of the nodes that the fault spares.
+    /// The guarantees that this scenario must keep. For Memcached, they apply only to the cache nodes that the fault does not hit.
     #[must_use]
     pub fn promise(self) -> Promise {
         match self {

@@ -16,9 +16,9 @@ use crate::workload::recorder::Recorder;
 pub struct WorkloadConfig {
     /// The number of clients that write concurrently; 1 to 10,000.
     pub clients: u32,
-    /// Pause of a client between two writes.
+    /// The pause between two writes of one drill client.
     pub pause: Duration,
-    /// First pause after a connection could not be made; doubled each time.
+    /// A drill client's initial backoff after it fails to connect. The backoff doubles with each failure.
     pub backoff_min: Duration,
     /// Longest pause after a connection could not be made.
     pub backoff_max: Duration,

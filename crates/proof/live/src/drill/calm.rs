@@ -38,7 +38,7 @@ pub struct LiveResources {
 }
 
 impl LiveResources {
-    /// Makes a table and a Multi-AZ instance.
+    /// Creates the drill's DynamoDB table and Multi-AZ DB instance.
     pub async fn begin(layout: &Layout, config: &Config) -> anyhow::Result<LiveResources> {
         let region = LiveRegion::open(layout, config, DrillEngine::Postgres)?;
         let table = Arc::new(LiveTable::open(layout)?);

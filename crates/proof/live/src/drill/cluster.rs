@@ -10,7 +10,7 @@ use super::live::LiveRegion;
 
 const MEMBERS: u32 = 2;
 
-/// A running region, and the cluster that a drill makes in it.
+/// A running region, in which a drill creates an Aurora cluster.
 pub struct LiveCluster(pub LiveRegion);
 
 impl LiveCluster {

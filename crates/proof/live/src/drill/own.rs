@@ -38,7 +38,7 @@ impl OwnRegion {
         Ok(own)
     }
 
-    /// Starts regions with so many nodes in each zone, and a configuration file.
+    /// Starts temporary regions with `nodes_per_zone` nodes in each zone, and an optional configuration file.
     pub(crate) async fn start_with(
         regions: &[&str],
         nodes_per_zone: u32,

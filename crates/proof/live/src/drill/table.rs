@@ -111,7 +111,7 @@ impl LiveTable {
         self.wait_active().await
     }
 
-    /// Creates the table with provisioned write capacity, auto scaled to a target utilization of 50 %.
+    /// Creates the drill's DynamoDB table with provisioned write capacity, auto scaled to a target utilization of 50 %.
     pub async fn make_scaling(&self) -> anyhow::Result<()> {
         self.make().await?;
         let units = json!({"ReadCapacityUnits": 100, "WriteCapacityUnits": 10});

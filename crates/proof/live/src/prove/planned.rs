@@ -20,7 +20,8 @@ pub(super) const ROWS: [Row; 2] = [Row::Proxy, Row::BlueGreen];
 const CONNECTS_WITHIN: Duration = Duration::from_secs(60);
 const CONNECT_EVERY: Duration = Duration::from_millis(250);
 
-/// Runs and reports the planned-change scenarios ([`ROWS`]) among `rows`. Their resources must be available.
+/// Runs those scenarios in `rows` that test a planned change (see `ROWS`), and reports their results. Their databases must already
+/// be available.
 pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) {
     for row in prover.open(rows) {
         let played = match row {

@@ -47,7 +47,8 @@ impl Prover {
         }
     }
 
-    /// Runs the scenarios, and gives each a report. The error says that a temporary region was not removed.
+    /// Runs these scenarios of `quorate prove`, and records a report for each. It fails only if a temporary region could not be
+    /// removed.
     pub async fn run(&mut self, rows: &[Row]) -> anyhow::Result<()> {
         for row in rows {
             if let Some(why) = needs::lack(*row, &self.config) {
@@ -90,7 +91,8 @@ impl Prover {
         self.reports.into_inner().into_values().collect()
     }
 
-    /// Starts temporary regions, runs `play` in them until it ends or is interrupted, and removes them.
+    /// Starts temporary regions for the scenarios `rows`, and runs the closure `play` against them until it ends or is interrupted.
+    /// Then removes the regions.
     async fn staged(
         &self,
         rows: &[Row],

@@ -101,7 +101,7 @@ impl Service {
         }
     }
 
-    /// Waits until the resource is available.
+    /// Waits until this service's test resource is available.
     pub(super) async fn available(self, stage: &Stage) -> anyhow::Result<()> {
         match self {
             Service::Table => Ok(()),
@@ -160,7 +160,8 @@ pub(super) async fn add_replica(stage: &Stage) -> anyhow::Result<()> {
     instance(stage, REPLICA).await.map(drop)
 }
 
-/// The databases, shards or nodes to probe in a scenario whose fault hits `zone`, each with an empty store for test writes.
+/// Lists the databases, shards or cache nodes that a scenario probes when its fault hits `zone`. Each gets an empty store for test
+/// writes.
 pub(super) async fn parts(stage: &Stage, row: Row, zone: &ZoneName) -> anyhow::Result<Vec<Part>> {
     let service = Service::of(row).context("the row needs several regions")?;
     let run = rand::random::<u32>();

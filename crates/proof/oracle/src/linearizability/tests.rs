@@ -183,13 +183,13 @@ fn a_long_history_of_a_real_register_is_kept_until_one_read_is_old() {
     let mut history = Vec::new();
     let mut state = None;
     for n in 0..6_000_u64 {
-        // Operation n takes effect at 10 n; it may begin earlier and end later.
+        // Operation `n` takes effect at time `10 * n`. Its recorded start may be earlier, and its end later.
         let start = (10 * n).saturating_sub(draw(80));
         let end = 10 * n + draw(80);
         let (action, answer) = match draw(4) {
             0 => {
                 state = Some(n);
-                // Some of the answers are lost, and some such writes stay pending for long.
+                // One in twenty puts gets no response, so its outcome is unknown. Some of those stay pending for a long time.
                 (Put(n), if draw(20) == 0 { Unknown } else { Done })
             }
             1 if draw(2) == 0 => (swap(Some(u64::MAX), n), Saw(state)),

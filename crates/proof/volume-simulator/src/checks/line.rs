@@ -1,4 +1,5 @@
-//! Each finished recovery extends the previous one's truncation history, and ends at a consistency point of a log without gaps.
+//! Checks of a volume's recoveries. Each finished recovery must extend the previous one's history of log truncations. It must also
+//! end at a consistency point of a log without gaps.
 
 use std::collections::BTreeMap;
 

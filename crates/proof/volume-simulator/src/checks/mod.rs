@@ -1,4 +1,4 @@
-//! The protocol's guarantees, one checker per file.
+//! Checkers of the Aurora volume protocol's guarantees, one in each file.
 
 mod acknowledged;
 mod copy;
@@ -33,7 +33,7 @@ pub enum Breach {
         /// The LSN at which the reader's snapshot of the volume was opened.
         view: Lsn,
     },
-    /// A recovery's list of log truncation points does not extend the previous recovery's.
+    /// A volume recovery produced a history of log truncations that does not extend the previous recovery's history.
     Line(String),
     /// The volume after a recovery is not a prefix of its log, up to a consistency point.
     NotAPrefix(String),
@@ -47,14 +47,14 @@ pub enum Breach {
         writer: VolumeEpoch,
         /// The previous VDL.
         from: Lsn,
-        /// The new, lower VDL.
+        /// The new volume durable LSN, which is lower than the previous one.
         to: Lsn,
     },
     /// An LSN was given out twice.
     Repeated(Lsn),
-    /// Records that a writer had declared complete were truncated.
+    /// A recovery truncated log records that a writer had already declared complete.
     Overruled(String),
-    /// The volume did not come back after the faults had ended.
+    /// The volume did not become usable again after the injected faults had ended.
     Stuck(String),
     /// The protocol code panicked on one of its own invariants.
     Panicked(String),

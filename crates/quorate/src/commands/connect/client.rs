@@ -67,7 +67,7 @@ fn database(target: &Target) -> Option<String> {
 fn psql(target: &Target, ca: &str, password: Option<String>) -> anyhow::Result<Command> {
     let mut command = Command::new(program(&["psql"], "postgresql-client")?);
     command
-        // These two variables would redirect the client to another server.
+        // Unset `PGHOSTADDR` and `PGSERVICE`, which would send `psql` to another server.
         .env_remove("PGHOSTADDR")
         .env_remove("PGSERVICE")
         .envs([("PGHOST", &target.host), ("PGPORT", &target.port)])

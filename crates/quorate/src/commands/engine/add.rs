@@ -1,4 +1,4 @@
-//! `engine add`: from a folder, from a file with an image, from a registry.
+//! `quorate engine add`: installs database and cache engines from a folder, a container image file, or a registry.
 
 use std::io::{IsTerminal, Write, stderr};
 use std::path::{Path, PathBuf};

@@ -10,7 +10,7 @@ use super::open;
 use crate::cli::EngineOptions;
 use crate::table::{print_json, print_table};
 
-/// An engine of this host.
+/// One row of `quorate engine list`: an engine that this host can run.
 #[derive(Debug, Serialize)]
 struct Row {
     engine: &'static str,

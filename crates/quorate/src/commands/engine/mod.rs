@@ -1,4 +1,4 @@
-//! `engine`: engines of other versions than the host's own.
+//! `quorate engine`: adds, lists and removes engine versions besides those installed on the host.
 
 mod add;
 mod list;
@@ -25,7 +25,7 @@ pub(crate) async fn engine(args: EngineArgs) -> anyhow::Result<()> {
     }
 }
 
-/// Opens the host's data folder, and its list of engines.
+/// Opens the host's data folder, and loads the engine versions that are available on the host.
 fn open(host: &EngineOptions, config: &Config) -> anyhow::Result<(Layout, HostEngines)> {
     let layout = host.data.layout()?;
     let account = EngineAccount::resolve(Some(&config.engine_account))?;

@@ -17,8 +17,8 @@ use crate::engines::{HostEngines, of_redis};
 /// Each engine's limitations, one sentence each, keyed by a name such as `postgres:17.4`.
 pub(super) type Limits = BTreeMap<String, Vec<String>>;
 
-/// Starts each engine of a root file system, copies it, and runs the copy as a replica. The caller holds the lock of the added
-/// engines.
+/// Test-runs each engine in an unpacked root file system: starts a server, copies its data, and runs the copy as a replica. The
+/// caller must hold the lock on the folder of added engines.
 pub(super) async fn try_root(
     layout: &Layout,
     engines: &HostEngines,

@@ -169,7 +169,7 @@ impl AdminFolder {
         Ok(known.current())
     }
 
-    /// The running region.
+    /// Creates clients for the running region's catalog and nodes.
     pub(super) fn reach(&self) -> anyhow::Result<GatewayRegion> {
         let name = &self.map.region;
         if host_config(&self.layout).is_none() || !self.layout.ca(name).exists() {
@@ -219,11 +219,11 @@ impl AdminFolder {
     }
 }
 
-/// The sessions that nodes have with the catalog's leader.
+/// The nodes' sessions with the catalog's leader, which show whether each node is alive.
 pub(super) struct Heard(Vec<Session>);
 
 impl Heard {
-    /// Fetches the sessions from the leader, whose existence implies a quorum.
+    /// Fetches the nodes' sessions from the catalog's leader. Success implies that the catalog has a quorum.
     pub(super) async fn from(region: &GatewayRegion) -> anyhow::Result<Heard> {
         let sessions = region.remote.sessions().await;
         let sessions = sessions.context(

@@ -63,8 +63,8 @@ pub(super) async fn replace(
     let map = admin.map.clone();
     let known = admin.map.nodes.iter_mut().find(|known| known.id == *node);
     let known = known.with_context(|| format!("{} has no node {node}", map.region))?;
-    // After `region survive` has cut the region down to one zone, the lost node has no Raft vote. Replacing it then needs no other
-    // voter.
+    // After `quorate region survive` has reduced the region to one zone, a lost node has no Raft vote. Replacing it then does not
+    // require the other voters to be up.
     let home = region
         .remote
         .catalog()

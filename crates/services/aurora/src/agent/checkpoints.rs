@@ -43,10 +43,10 @@ impl Checkpoints {
 
 impl Member {
     pub(super) fn keep_checkpoints(&mut self, assignment: &Assignment, server: &Server) {
-        // Wait until a promoted reader's local pages have all reached the volume. Before that, the end of a checkpoint would block
-        // all writes.
+        // A promoted reader gets no checkpoints until its locally written pages have all reached the volume. Before that, the end
+        // of a checkpoint would block all writes.
         let is_drained = self.overlay_bytes() == 0;
-        // InnoDB moves its checkpoint by itself.
+        // Only PostgreSQL needs checkpoint requests from the agent. InnoDB advances its checkpoint by itself.
         let (Some(engine), Some(writer)) = (&mut self.engine, &server.sharing) else {
             return;
         };

@@ -27,7 +27,7 @@ impl Member {
         if since.elapsed() >= FAILED_AFTER
             && let Err(e) = self.say_failed(&error.to_string()).await
         {
-            // If this report fails, it is retried at the next failed step.
+            // Only log the error: the member's failure is reported again at the next failed reconcile step.
             tracing::warn!(resource = %self.resource_id, error = %e, "a member's failure was not recorded");
         }
     }

@@ -21,7 +21,7 @@ impl Member {
         )
     }
 
-    /// Reconciles the folder's encryption and certificates with the catalog.
+    /// Reconciles the encryption and the TLS certificates of the Aurora member's local folder with the catalog.
     pub(super) async fn keep_folder(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         if self.encrypted_folder.unlock().await? {
             self.gave_up = opened::read(self.paths.root())?;

@@ -24,7 +24,7 @@ use crate::mount::MountOrder;
 pub struct AuroraConfig {
     /// The folder of this node's Aurora members: their mount points, readers' local page files (overlays), and logs.
     pub folder: PathBuf,
-    /// The folder of files on their way to the archive or from there.
+    /// The folder for temporary files that are being uploaded to the backup archive, or downloaded from it.
     pub transfers: PathBuf,
     /// How long a spooled log file may grow before it is uploaded to the archive.
     pub backup_every: Duration,
@@ -41,7 +41,7 @@ pub struct AuroraConfig {
     pub drain_time: Duration,
 }
 
-/// The agent's shared dependencies.
+/// The dependencies that all Aurora instances on a node share.
 pub struct AuroraHost {
     pub(super) config: AuroraConfig,
     /// The DB instance agent's dependencies, which Aurora shares: engines, OS account, certificates, catalog and lease.
@@ -56,7 +56,7 @@ pub struct AuroraHost {
     pub(super) mounts: Mutex<BTreeMap<String, MountHandle>>,
 }
 
-/// A mount as the rest of the agent sees it.
+/// A handle through which the Aurora agent's other tasks send commands to a volume's FUSE mount, and watch its state.
 #[derive(Clone)]
 pub(super) struct MountHandle {
     pub(super) volume: VolumeId,

@@ -34,7 +34,7 @@ const REST: std::time::Duration = std::time::Duration::from_secs(1);
 /// A member's FUSE mount of the volume, as a writer or as a reader.
 pub(super) struct Mount {
     pub(super) process: MountProcess,
-    /// The epoch at which the mount writes; none for a reader's mount.
+    /// The epoch at which this mount opened the volume for writing; none for a reader's mount.
     pub(super) at: Option<Epoch>,
     /// The state of a reader's periodic switches to newer snapshots (views) of the volume. None unless its mount supports them.
     pub(super) moving: Option<Moving>,
@@ -54,10 +54,10 @@ pub(super) struct Member {
     pub(super) succession: Succession,
     /// The relay to a replication source in another region.
     pub(super) relay: Option<Relay>,
-    /// The replication slot of a writer that follows a DB instance.
+    /// The name of the replication slot that this writer uses, if its cluster replicates from a standalone DB instance.
     pub(super) source_slot: Option<String>,
-    /// Whether the member's role in its global cluster is confirmed. It is once its engine has run, or it has queried the other
-    /// regions, since this node started.
+    /// Whether this instance's role in its global cluster has been confirmed since this node started. It is confirmed once the
+    /// engine has run, or the other regions have been queried.
     pub(super) knows_global_role: bool,
     /// Whether the engine exited unexpectedly since the volume was mounted.
     pub(super) crashed: bool,
@@ -71,8 +71,8 @@ pub(super) struct Member {
     /// Whether the reader opened its snapshot (view) of the volume while there was no writer. It may then include records that the
     /// next writer truncates.
     pub(super) is_alone: bool,
-    /// The time of the writer's last nondeterministic statement (`unrepeatable_at`), as of when this reader opened its snapshot
-    /// (view) of the volume.
+    /// The value that the cluster's `unrepeatable_at` had when this reader opened its snapshot (view) of the volume. That is the
+    /// time of the writer's last statement that readers cannot replay.
     pub(super) view_follows: Option<UnixMillis>,
     /// Whether a writer has logged a statement that readers cannot replay, and the catalog does not say so yet.
     pub(super) has_unrepeatable: bool,
@@ -83,22 +83,22 @@ pub(super) struct Member {
     pub(super) quota: Option<Quota>,
     /// The engine's load and idleness measurements. Set only while a serverless engine runs.
     pub(super) meter: Option<Meter>,
-    /// The catalog snapshot in which the member was found paused.
+    /// The catalog records in which this serverless instance was found to be paused.
     pub(super) asleep: Option<Assignment>,
     /// The writer's detector of stalls in its volume's log.
     pub(super) storage: StorageWatch,
     /// Since when all attempts to start the member's engine have failed.
     pub(super) failing_since: Option<Instant>,
-    /// The parameters that are withheld because its engine fails to start with them.
+    /// The parameters that are withheld from this instance's engine, because it fails to start with them.
     pub(super) withheld: Withheld,
     /// The end of the backoff after a failed mount.
     rest_until: Option<Instant>,
-    /// The major version upgrade in progress on this node. The next field is the gathering of planner statistics after it.
+    /// The major version upgrade in progress on this node. Afterwards, `analyzing` has the task that gathers planner statistics.
     pub(super) upgrading: Option<Upgrading>,
     pub(super) analyzing: Option<Analyzing>,
-    /// Notified when a step of the upgrade or of its statistics finishes.
+    /// Notified when a step of a major version upgrade finishes, or the gathering of planner statistics after it.
     pub(super) wakeup: Arc<Notify>,
-    /// The member's place in the node's queue for heavy work, while it waits there.
+    /// This instance's place in the node's queue of permits for heavy work, while it waits for one.
     pub(super) turn: Option<Turn>,
     /// The catalog keys that this member's reconcile loop watches.
     pub(super) inputs: Vec<String>,
@@ -109,7 +109,8 @@ impl Member {
     pub(super) fn new(host: Arc<AuroraHost>, resource_id: &str) -> Result<Member, EngineError> {
         let folder = host.config.folder.join(resource_id);
         let paths = MemberPaths::new(&folder, &host.base.account)?;
-        // An epoch that this node opened before it restarted is never opened again: the mount ended with the node.
+        // If this node opened the volume for writing before it restarted, that mount ended with the node. The volume must never be
+        // opened at that epoch again.
         let gave_up = opened::read(paths.root())?;
         let base = &host.base;
         Ok(Member {
@@ -342,7 +343,7 @@ impl Member {
         }
     }
 
-    /// Ends engine and mount.
+    /// Stops this instance's engine, and then ends its mount of the volume.
     pub(super) async fn end_all(&mut self, how: Stop) {
         self.end_sibling().await;
         self.succession = Succession::default();

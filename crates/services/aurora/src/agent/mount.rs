@@ -1,6 +1,6 @@
-//! The agent's handle on a child process that serves a volume by FUSE.
+//! The Aurora agent's handle on a mount process: a child process that serves a volume through FUSE.
 //!
-//! Invariant: the process does not outlive [`MountProcess`]: it exits when its standard input closes.
+//! Invariant: the process does not outlive [`MountProcess`], because it exits when its standard input closes.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -26,7 +26,7 @@ const END_TIMEOUT: Duration = Duration::from_secs(5);
 
 const ENDED: &str = "the mount process has ended";
 
-/// The state that a mount process has reported.
+/// The state of a volume's FUSE mount, as its process has reported it to the agent.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct MountState {
     /// A description of the mount process's progress in opening the volume.
@@ -35,13 +35,13 @@ pub(super) struct MountState {
     pub(super) mounted: Option<Lsn>,
     /// The volume's status, which only a writer reports.
     pub(super) volume: Option<VolumeStatus>,
-    /// When that status was reported, relative to the process's start.
+    /// When the volume's status was last reported, counted from the mount process's start.
     pub(super) volume_at: Duration,
     /// The size of a reader's locally written pages (its overlay).
     pub(super) overlay_bytes: u64,
     /// The sequence number and result of the last command that the mount process completed.
     done: Option<(u64, Result<(), String>)>,
-    /// Why the mount ended.
+    /// Why the volume's mount has ended; none while it runs.
     pub(super) ended: Option<String>,
 }
 
@@ -146,7 +146,7 @@ impl MountSteps {
             .map_err(|_| StepError::Host(ENDED.to_owned()))
     }
 
-    /// Sends a command to the mount process, and waits for its result.
+    /// Sends a command to a reader's mount process, and waits for its result.
     pub(super) async fn take(&self, step: MountStep) -> Result<(), StepError> {
         let number = self.begin(step).await?;
         let result = |state: &MountState| match (&state.ended, &state.done) {

@@ -50,7 +50,7 @@ pub async fn run_segments(host: Arc<AuroraHost>) {
     );
 }
 
-/// Resource ids of the members that are placed here.
+/// The resource ids of the Aurora members that the catalog places on this node.
 fn placed(host: &AuroraHost) -> BTreeSet<String> {
     let mut placed = BTreeSet::new();
     let visited = host.base.catalog.view().visit(|_, _, cluster: &Cluster| {

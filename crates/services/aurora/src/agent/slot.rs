@@ -23,8 +23,8 @@ impl Slot {
         }
     }
 
-    /// A unique name for the member's mount and engine in this location. It must be unique, because a writer drops a follower when
-    /// another connects with the same id.
+    /// A unique name for an Aurora instance's mount and engine in this slot (mount location). It must differ between slots, because
+    /// a writer disconnects a replica when another connects with the same id.
     pub(super) fn name(self, resource_id: &str) -> String {
         match self {
             Slot::First => resource_id.to_owned(),

@@ -272,7 +272,7 @@ impl Member {
         Ok(Progress::Done)
     }
 
-    /// Starts the engine over the mount.
+    /// Starts this Aurora instance's engine on the mounted volume, in the role `part`.
     pub(super) async fn start_engine(
         &mut self,
         assignment: &Assignment,
@@ -293,8 +293,8 @@ impl Member {
         };
         if let Err(e) = ready {
             engine.server.process().kill().await;
-            // Blame the parameters for a failed start only if the volume was available: without its files an engine fails whatever
-            // they are. The next reconcile step retries.
+            // Blame the engine's parameters for its failed start only if the volume was available: without its files, an engine
+            // fails with any parameters. The next reconcile step retries the start.
             let has_files = self
                 .mount_state()
                 .is_some_and(|state| state.ended.is_none());
@@ -309,8 +309,8 @@ impl Member {
         Ok(())
     }
 
-    /// Waits until the volume is unwritable and its writer is down. A reader on a stale snapshot of the volume then cannot get the
-    /// log that it waits for.
+    /// Waits until the volume is unwritable and the cluster has no running writer. A reader that waits for log to catch up from a
+    /// stale snapshot of the volume can then never get it.
     async fn writer_is_gone(&self, assignment: &Assignment) {
         let catalog = &self.host.base.catalog;
         let mut wakeup = catalog.view().subscribe();

@@ -109,14 +109,14 @@ impl Member {
         self.end_engine(Stop::InOrder).await;
         match &mut self.upgrading {
             Some(upgrading) if self.mount.is_some() => upgrading.change(),
-            // An engine that had to be killed took the mount with it: the next writer restarts the upgrade from its compatibility
-            // check.
+            // If the engine had to be killed, the volume's mount ended with it. The next writer then restarts the upgrade from its
+            // compatibility check.
             _ => self.upgrading = None,
         }
         Ok(())
     }
 
-    /// Runs one supervision round of an upgrade while the writer's server is stopped.
+    /// Runs one reconcile pass of a cluster's major version upgrade, in the phase where the writer's server is stopped.
     pub(super) async fn go_on_upgrading(
         &mut self,
         assignment: &Assignment,
@@ -181,7 +181,8 @@ impl Member {
         Ok(declared.await?)
     }
 
-    /// Swaps in an upgraded copy that the catalog has committed, and removes the remains of others.
+    /// Replaces the cluster's data with its upgraded copy, if the catalog has committed that major version upgrade. Removes the
+    /// leftovers of uncommitted upgrades.
     pub(super) async fn settle_upgrade(&self, assignment: &Assignment) -> Result<(), StepError> {
         if self.settle(assignment.cluster().upgrades.last).await? {
             tracing::info!(member = %assignment.name(), "the upgraded copy has replaced the cluster's data");
@@ -253,8 +254,8 @@ impl Member {
     }
 }
 
-/// A copy of the cluster's record, if this member is still its writer at this epoch. A node that was paused must not interfere with
-/// a later writer.
+/// Returns a copy of the cluster's record to modify, if the instance in `at` is still its writer at that epoch. A node that was
+/// paused must not interfere with a later writer.
 fn written_by(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     let writes = cluster.is_writer(at.member) && cluster.epoch == at.epoch;
     writes.then(|| cluster.clone())

@@ -17,12 +17,12 @@ use crate::agent::host::{AuroraHost, MountHandle};
 use crate::agent::layout::layout_of;
 use crate::mount::MountOrder;
 
-/// The polling interval.
+/// How often the node reconciles its volume segments and mounts with the catalog.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 /// The polling interval for paused clusters' volumes, while their records do not change.
 const ASLEEP_POLL_EVERY: Duration = Duration::from_secs(15);
 
-/// The volumes in the catalog as of the last poll.
+/// The catalog's Aurora volumes and their records' revisions, as of the agent's last poll.
 #[derive(Default)]
 struct Seen {
     at: Revision,
@@ -94,7 +94,8 @@ pub(super) async fn run(host: Arc<AuroraHost>) {
     }
 }
 
-/// Creates and removes segments as the catalog places them. Sends layouts to mounts, and reports growth to the catalog.
+/// Reconciles one volume on this node. Creates and removes its segments as the catalog places them, and sends its layout to its
+/// mounts. Reports to the catalog when the writer needs more protection groups.
 async fn arrange(host: &AuroraHost, volume: &VolumeId) -> Result<(), CatalogError> {
     let view = host.base.catalog.view();
     let Some(stored) = view.read::<Volume>(&volume.0)? else {
@@ -121,7 +122,7 @@ async fn arrange(host: &AuroraHost, volume: &VolumeId) -> Result<(), CatalogErro
     }
 }
 
-/// Makes the segments that are placed here, and tells the catalog which were made.
+/// Creates the volume's segments that the catalog places on this node, and records in the catalog that they exist.
 async fn make_segments(
     host: &AuroraHost,
     layout: &Layout,
@@ -166,7 +167,7 @@ async fn make_segments(
     }
 }
 
-/// The newest record of a volume, and its layout.
+/// Reads a volume's latest record from the catalog's quorum, and returns it with the volume's layout.
 async fn newest(
     host: &AuroraHost,
     volume: &VolumeId,
@@ -187,8 +188,8 @@ fn makes_some(volume: &Volume, id: &VolumeId, node: &NodeId) -> bool {
     placed.any(|segment| !is_made(&segment))
 }
 
-/// Decides how a segment is created. One that was to be forked from a clone's source may start empty once the volume is `restored`:
-/// a write quorum of its group has been forked by then.
+/// Decides whether a volume's segment starts empty or is forked from a clone's source. A segment that was to be forked may start
+/// empty once the volume is `restored`. A write quorum of its protection group has been forked by then.
 fn birth(volume: &Volume, index: GroupIndex, copy: u32, restored: bool) -> SegmentInit {
     let at = index.0 as usize;
     let is_made = |group: &Group| group.made.contains(&copy);

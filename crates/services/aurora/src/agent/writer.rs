@@ -305,7 +305,7 @@ pub(super) fn forget_slots(data: &Path) -> Result<(), EngineError> {
         Ok(())
     };
     match remove() {
-        // MariaDB has no slots.
+        // MariaDB has no replication slots, so their folder does not exist.
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(()),
         result => result.map_err(EngineError::io("remove the source's replication slots")),
     }

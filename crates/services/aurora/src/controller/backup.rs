@@ -26,7 +26,7 @@ const DAY_MS: u64 = 86_400_000;
 /// abort a snapshot that began without a writer.
 const INSTANCE_WAIT_MS: u64 = 20_000;
 
-/// The first change that is due to a cluster's automated backups, if any is.
+/// Plans the next change to an Aurora cluster's automated backups, if one is due.
 pub(crate) fn plan_backup(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     let Some(backup) = world.backup_of(&cluster.resource_id) else {

@@ -1,4 +1,4 @@
-//! Plans the next change that is due to a cluster.
+//! Plans the Aurora controller's next change to a cluster's catalog record.
 
 use quorate_control::{Plan, Stored, Txn};
 use quorate_rds::clusters::model::{Cluster, Volume};
@@ -39,7 +39,7 @@ impl<'a> EventDraft<'a> {
     }
 }
 
-/// The first change that is due to a cluster, if any is.
+/// Plans the most urgent change that is due to an Aurora cluster, if any.
 pub(crate) fn plan_cluster(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     if stored.record.desired == Desired::Deleted && stored.record.members.is_empty() {
         let is_read = restore::is_read(world, &stored.record);

@@ -12,7 +12,7 @@ pub struct AuroraConfig {
     pub replace_after_ms: u64,
     /// Whether volumes' logs are archived and automated snapshots taken.
     pub backs_up: bool,
-    /// Bytes of a protection group of volumes that are made from now on.
+    /// The size of a protection group in newly created volumes, in bytes.
     pub group_bytes: u64,
 }
 

@@ -10,7 +10,8 @@ use quorate_rds::model::{Desired, EventCategory, MemberState};
 use crate::controller::World;
 use crate::controller::cluster::{EventDraft, add_event, change};
 
-/// Removes members on unresponsive nodes from the endpoints. Their agents report `Running` again when they are back.
+/// Takes Aurora members on unresponsive nodes out of the endpoints, by marking them as `Building`. Their agents report `Running`
+/// again when the nodes are back.
 pub(super) fn plan_silence(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let mut record = stored.record.clone();
     let mut silent = Vec::new();
@@ -47,7 +48,7 @@ pub(super) fn plan_departure(world: &World, stored: &Stored<Cluster>) -> Option<
         custom.members.names_mut().remove(id);
     }
     if cluster.is_writer(id) {
-        // The next writer remounts, which needs an unused epoch.
+        // The writer is being removed, so advance the epoch: the next writer must open the volume at an unused one.
         record.writer = None;
         record.serving = None;
         record.failover = None;

@@ -1,4 +1,4 @@
-//! Applies the modifications in `pending` once they are due.
+//! Applies an Aurora cluster's pending modifications once they are due.
 
 use quorate_base::is_within_window;
 use quorate_control::{EndpointAddress, Plan, Stored, Txn};
@@ -110,7 +110,7 @@ fn take_port(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     Some(plan)
 }
 
-/// Whether a member accepts modifications. One that fails to start does, because a change may fix it.
+/// Whether an Aurora member in this status accepts modifications. One that fails to start does, because a change may fix it.
 fn is_settled(status: Status) -> bool {
     matches!(
         status,

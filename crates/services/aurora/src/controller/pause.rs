@@ -1,4 +1,4 @@
-//! Pauses of serverless members.
+//! Plans the pausing of Aurora Serverless members.
 
 use quorate_control::{Plan, Stored};
 use quorate_rds::blue_green::Deployment;
@@ -14,7 +14,8 @@ use crate::decide::pause::{PauseFacts, decide_pauses};
 /// The time allowed for archiving a paused cluster's last records; far more than an archiver needs.
 const ARCHIVED_WITHIN_MS: u64 = 600_000;
 
-/// Whether the writer died while pausing, and left log records that cannot be archived until the next writer declares them durable.
+/// Whether a paused cluster's log is overdue for archiving. That means that its writer died while pausing. Its last log records
+/// cannot be archived until the next writer declares them durable.
 fn has_loose_end(world: &World, cluster: &Cluster) -> bool {
     let is_late = cluster
         .asleep_since()

@@ -78,8 +78,8 @@ pub(super) fn plan_restore(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     }
 }
 
-/// Allocates the epochs for an attempt at a restore: one for the target volume, and one for the source volume if that has no
-/// writer.
+/// Builds the transaction that begins an attempt to restore a cluster. It allocates an epoch for the target volume, and one for the
+/// source volume if that has no writer.
 fn begin(
     world: &World,
     stored: &Stored<Cluster>,

@@ -18,7 +18,7 @@ use crate::decide::transfer::{
 
 const NO_READING: &str = "the cluster had no running writer";
 
-/// The first change that is due to a snapshot, if any is.
+/// Plans the next change to a DB cluster snapshot that is being taken, if one is due.
 pub(crate) fn plan_snapshot(world: &World, stored: &Stored<ClusterSnapshot>) -> Option<Plan> {
     let snapshot = &stored.record;
     if snapshot.status != SnapshotStatus::Creating || snapshot.copied_from.is_some() {
@@ -74,8 +74,8 @@ pub(crate) fn plan_snapshot(world: &World, stored: &Stored<ClusterSnapshot>) -> 
     }
 }
 
-/// Prepares a cluster's volume to be read by a snapshot or restore. Adds to `txn` either a condition that the cluster is unchanged,
-/// or an epoch for opening the volume. The next writer gets a different epoch.
+/// Prepares a cluster's volume to be read for a snapshot or restore. If the copying agent must open the volume itself, `txn`
+/// allocates an epoch for it, which no writer gets. Otherwise `txn` only requires that the cluster is unchanged.
 pub(super) fn open_reading(
     txn: Txn,
     cluster: &Stored<Cluster>,

@@ -1,4 +1,4 @@
-//! Statuses of clusters and of members.
+//! Plans the status transitions of Aurora clusters and their members.
 
 use quorate_control::{Plan, Stored};
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, STORAGE_DETAIL, few_segments};

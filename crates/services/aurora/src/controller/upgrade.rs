@@ -11,7 +11,7 @@ use crate::controller::backup::base;
 use crate::controller::cluster::{EventDraft, change};
 use crate::controller::restore::is_read;
 
-/// Plans the controller's next step of an upgrade. The writer's agent does the rest.
+/// Plans the controller's next step of an Aurora cluster's major version upgrade. The writer's agent does the rest.
 pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     if cluster.desired != Desired::Running {
@@ -35,7 +35,8 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     };
     match decide_upgrade(&upgrade.major, days, saved)? {
         UpgradeStep::Save => save(world, stored, upgrade),
-        // Wait while a snapshot or restore reads the volume: it expects the engine version in its own record.
+        // Delay the upgrade while a snapshot or restore reads the volume. That operation expects the data to have the engine
+        // version in its own record.
         UpgradeStep::Change if is_read(world, cluster) => None,
         UpgradeStep::Change => {
             let record = entered(cluster, upgrade, UpgradeStage::Changing);
@@ -55,7 +56,7 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     }
 }
 
-/// Starts a requested upgrade once it is due.
+/// Starts an Aurora cluster's pending major version upgrade once it is due.
 fn begin(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     let pending = &cluster.pending;

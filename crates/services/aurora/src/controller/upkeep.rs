@@ -43,7 +43,7 @@ pub async fn run_snapshot_upkeep(
     }
 }
 
-/// Runs one cleanup pass. True if nothing is left to do.
+/// Runs one pass of the archive's garbage collection for Aurora clusters. Returns true if nothing is left to remove.
 async fn poll(
     replica: &Arc<Replica>,
     archive: Option<&Archive>,
@@ -95,7 +95,7 @@ async fn remove(
     term: u64,
     snapshot: &Stored<ClusterSnapshot>,
 ) -> Result<(), UpkeepError> {
-    // Reread: the previous snapshot may just have been removed.
+    // List the snapshots afresh: one that shared archive folders with this snapshot may just have been removed.
     let all: Vec<Stored<ClusterSnapshot>> = replica.catalog().list().await?;
     for folder in folders_alone(snapshot, &all) {
         let archive = archive.ok_or(UpkeepError::NoArchive)?;

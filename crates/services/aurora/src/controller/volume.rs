@@ -15,7 +15,7 @@ use crate::controller::cluster::{EventDraft, add_event};
 use crate::decide::repair::{RepairDecision, RepairFacts, apply_repair, decide_repair};
 use crate::decide::segments::{SegmentNode, decide_group};
 
-/// Makes the record of a volume that is not there.
+/// Plans creating the catalog record of an Aurora cluster's volume, if the cluster has none.
 pub(super) fn plan_creation(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     if world.volumes.get(&cluster.resource_id).is_some() || cluster.desired == Desired::Deleted {
@@ -55,7 +55,7 @@ pub(super) fn plan_creation(world: &World, stored: &Stored<Cluster>) -> Option<P
     })
 }
 
-/// The first change that is due to a volume, if any is.
+/// Plans the growth of an Aurora volume, or else the repair of its segments, if either is due.
 pub(crate) fn plan_volume(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
     plan_growth(world, stored).or_else(|| plan_repair(world, stored))
 }

@@ -15,7 +15,7 @@ use crate::controller::AuroraConfig;
 use crate::decide::segments::SegmentNode;
 use crate::format::common_format;
 
-/// A snapshot of the catalog and the sessions.
+/// A snapshot of the catalog and of the nodes' liveness, from which the Aurora controller plans.
 pub(crate) struct World {
     /// The records other than volumes, snapshots and backups: clusters share nodes, ports and names with DB instances.
     databases: Databases,

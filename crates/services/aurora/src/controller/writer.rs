@@ -1,4 +1,4 @@
-//! Changes of writer.
+//! Plans changes of an Aurora cluster's writer, such as failovers.
 
 use quorate_base::NodeId;
 use quorate_control::{Plan, Stored};
@@ -16,7 +16,7 @@ use crate::decide::writer::{WriterDecision, WriterFacts, decide_writer};
 /// Shortest time between two attempts to mount a writer again in place.
 const REMOUNT_PAUSE_MS: u64 = 2_000;
 
-/// The change of writer that is due.
+/// Plans a change of an Aurora cluster's writer, if one is due.
 pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     let decision = decide_writer(&WriterFacts {
@@ -110,7 +110,7 @@ fn is_under_way(world: &World, cluster: &Cluster) -> bool {
     failover.is_some_and(|f| world.now.millis_since(f.started_at) < REMOUNT_PAUSE_MS)
 }
 
-/// Whether the writer's agent reports that it will not open the volume at the present epoch again.
+/// Whether the agent of the cluster's writer reports that it will not open the volume again at the cluster's current epoch.
 pub(super) fn writer_gave_up(world: &World, cluster: &Cluster) -> bool {
     let report = cluster
         .writer_member()

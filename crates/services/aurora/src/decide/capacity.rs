@@ -37,7 +37,8 @@ impl Demand {
         self.0.truncate(CALM_S);
     }
 
-    /// The capacity that the member should have, if its host is large enough.
+    /// The capacity that the serverless instance should have: its recent peak demand, within the scaling range. Its host may be too
+    /// small for that.
     #[must_use]
     pub fn wanted(&self, scaling: Scaling) -> Capacity {
         self.0

@@ -14,7 +14,7 @@ const IDLE_BYTES_MAX: u64 = 32 << 10;
 /// The WAL that crash recovery would have to replay, as of one poll of a writer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Backlog {
-    /// Bytes of log since the last checkpoint.
+    /// The bytes of WAL that the writer has written since its last checkpoint.
     pub bytes: u64,
     /// Whether the writer has replication slots. A reader that is promoted without a restart cannot take those over.
     pub has_slots: bool,

@@ -1,4 +1,4 @@
-//! Status transitions of clusters and members, and their events.
+//! Decides the status transitions of Aurora clusters and their members, and the RDS events that report them.
 
 use std::collections::BTreeSet;
 
@@ -9,11 +9,11 @@ use quorate_rds::model::{Desired, EventCategory, MemberState, Status};
 /// A status transition and its event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Move<S> {
-    /// The status.
+    /// The new status of the cluster or member.
     pub to: S,
-    /// The event's sentence; none where AWS has no event.
+    /// The message of the RDS event that reports the status transition; none if AWS has no such event.
     pub message: Option<String>,
-    /// The event's category.
+    /// The category of the RDS event that reports the status transition.
     pub category: EventCategory,
 }
 
@@ -33,7 +33,8 @@ pub fn credentials_in_force(cluster: &Cluster) -> bool {
     cluster.writer.is_none() || !cluster.created || cluster.credentials_applied == Some(wanted)
 }
 
-/// Whether all engines have stopped. Members on unreachable nodes count as stopped, since their node stops them when it returns.
+/// Whether the engines of all of an Aurora cluster's members have stopped. A member on an unreachable node counts as stopped, since
+/// the node stops it when it returns.
 #[must_use]
 pub fn all_stopped(cluster: &Cluster, alive: &BTreeSet<NodeId>) -> bool {
     cluster.members.values().all(|member| {
@@ -120,7 +121,7 @@ pub fn decide_cluster_status(
     }
 }
 
-/// Decides a member's status that follows the present one, if another does.
+/// Decides an Aurora member's next API status, with its event; none if the status stays.
 #[must_use]
 pub fn decide_member_status(
     cluster: &Cluster,

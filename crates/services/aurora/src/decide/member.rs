@@ -8,10 +8,10 @@
 use quorate_base::Epoch;
 use quorate_rds::model::Desired;
 
-/// The observed state of a member.
+/// The inputs from which an Aurora member's agent decides its next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberFacts {
-    /// Whether the cluster's engines should run.
+    /// Whether the Aurora cluster should be running, stopped or deleted.
     pub desired: Desired,
     /// Whether the member is being deleted.
     pub deleted: bool,
@@ -19,7 +19,7 @@ pub struct MemberFacts {
     pub paused: bool,
     /// Whether the member is the cluster's writer.
     pub writes: bool,
-    /// The cluster's epoch.
+    /// The cluster's epoch, which fences earlier writers.
     pub epoch: Epoch,
     /// Whether the volume has been initialized with an engine's files.
     pub created: bool,
@@ -27,76 +27,76 @@ pub struct MemberFacts {
     pub writer_serves: bool,
     /// Whether the volume is unwritable. Readers then serve from it as it is.
     pub unwritable: bool,
-    /// The mount.
+    /// The state of the member's mount of the cluster's volume.
     pub mount: MountFacts,
-    /// The engine.
+    /// The state of the member's database engine.
     pub engine: EngineFacts,
     /// Whether an engine has exited unexpectedly since the volume was mounted.
     pub crashed: bool,
     /// The last epoch at which the writer's mount or engine exited. This node never reopens the volume at that epoch.
     pub gave_up: Option<Epoch>,
-    /// Whether a restart was ordered.
+    /// Whether a reboot of the member's engine was requested.
     pub reboot: bool,
-    /// Whether the data is being brought to another major version, and no server is to start on it.
+    /// Whether the cluster's data is being upgraded to another major version, so that no server may start on it.
     pub upgrades: bool,
     /// Whether the member's running reader can be promoted to writer without a restart.
     pub promotable: bool,
 }
 
-/// The state of a member's mount.
+/// The state of an Aurora member's mount of its cluster's volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MountFacts {
     /// The member has no mount.
     None,
     /// The volume is being opened.
     Opening {
-        /// The writer's epoch; none for a reader.
+        /// The epoch at which a writer's mount is opening the volume; none for a reader.
         at: Option<Epoch>,
     },
     /// The volume is mounted.
     Mounted {
-        /// The writer's epoch; none for a reader.
+        /// The epoch at which a writer's mount has opened the volume; none for a reader.
         at: Option<Epoch>,
     },
     /// A promotion is in progress: the volume is open for writing, but the mount still serves the reader's files.
     Sealed {
-        /// The epoch at which the volume was opened.
+        /// The epoch at which the reader that is being promoted has opened the volume for writing.
         at: Epoch,
     },
-    /// The mount process has exited unexpectedly.
+    /// The process that serves the volume's mount has exited unexpectedly.
     Ended,
 }
 
-/// The state of a member's engine.
+/// Whether an Aurora member's database engine runs, and in which role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EngineFacts {
-    /// No process.
+    /// The member's engine is not running.
     Down,
-    /// Takes writes.
+    /// The member's engine runs as the writer.
     Writes,
-    /// Follows the writer.
+    /// The member's engine runs as a reader, which replicates from the writer.
     Reads,
 }
 
 /// The agent's next reconcile step for an Aurora member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberStep {
-    /// End the engine, then the mount.
+    /// Stop the member's engine, and then unmount the volume.
     StopAll,
     /// Stop the engine cleanly, so that it can write its shutdown checkpoint, then the mount.
     StopInOrder,
-    /// Stop the engine unless a client has connected, and record the pause.
+    /// Pause the serverless member: stop its engine unless a client has connected, and record the pause.
     Pause,
-    /// Record that the member is stopped.
+    /// Record in the catalog that the member has stopped.
     NoteStopped,
-    /// Remove the member's local state, and record that.
+    /// Remove the deleted member's local state, and record its removal in the catalog.
     LetGo,
-    /// Stop the remaining processes, and tell the controller that this node will not write at this epoch again.
+    /// Stop the member's remaining processes, and tell the controller that this node will not be the writer at this epoch again.
     GiveUp,
-    /// Open the volume at the record's epoch.
+    /// Mount the volume for writing, at the cluster's current epoch.
     MountWriter,
-    /// Begin a promotion: have a running reader's mount open the volume for writing at the record's epoch, which fences the old
-    /// writer.
+    /// Begin a reader's promotion: its running mount opens the volume for writing at the cluster's current epoch. That fences the
+    /// old writer.
     Seal,
     /// Promote the running reader to writer, once its mount has fenced the old writer.
     Promote,
@@ -106,21 +106,21 @@ pub enum MemberStep {
     MountReader,
     /// Initialize an empty database on the volume.
     Initialize,
-    /// Start an engine that writes.
+    /// Start the member's engine as the cluster's writer.
     StartWriter,
-    /// Start an engine that follows the writer.
+    /// Start the member's engine as a reader, which replicates from the writer.
     StartReader,
-    /// Restart the engine.
+    /// Restart the member's database engine.
     Restart,
-    /// Continue the major version upgrade.
+    /// Continue the major version upgrade of the cluster's data.
     Upgrade,
-    /// Supervise the running engine.
+    /// Supervise the member's running database engine.
     Supervise,
     /// Nothing can be done until something changes; the text says what.
     Wait(&'static str),
 }
 
-/// Decides the agent's next step for a member.
+/// Decides the next reconcile step of an Aurora member's agent.
 #[must_use]
 pub fn decide_member(facts: &MemberFacts) -> MemberStep {
     if facts.deleted || facts.desired == Desired::Deleted {

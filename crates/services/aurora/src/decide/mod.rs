@@ -1,6 +1,6 @@
-//! Pure decisions about clusters: who writes, where segments lie, which status follows.
+//! Pure decisions about Aurora clusters: the choice of the writer, the placement of segments, and status transitions.
 //!
-//! Functions over records and facts. Must not know clocks, catalogs, sessions.
+//! They are functions of catalog records and observed state. Must not know clocks, catalogs or sessions.
 
 pub mod capacity;
 pub mod checkpoint;

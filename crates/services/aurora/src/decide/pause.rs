@@ -14,7 +14,7 @@ const AWAKE_MS_MIN: u64 = 2_000;
 
 /// The inputs for deciding a cluster's pauses.
 pub struct PauseFacts<'a> {
-    /// The cluster.
+    /// The Aurora cluster whose serverless instances may pause or resume.
     pub cluster: &'a Cluster,
     /// The nodes that renew their sessions.
     pub alive: &'a BTreeSet<NodeId>,
@@ -22,11 +22,12 @@ pub struct PauseFacts<'a> {
     pub leaving: &'a BTreeSet<NodeId>,
     /// Whether a member's agent reports it as idle.
     pub is_idle: &'a dyn Fn(&ClusterMember) -> bool,
-    /// Whether replication, the archiver, or the replacement of a segment, needs a writer.
+    /// Whether the cluster needs a running writer: for replication, for archiving its log, or for replacing a segment.
     pub needs_writer: bool,
-    /// Whether a backup or a clone relies on the running writer. That delays a pause, but does not resume a member.
+    /// Whether a backup or a clone in progress relies on the running writer. That delays pausing the cluster, but does not resume a
+    /// paused instance.
     pub is_read: bool,
-    /// The time.
+    /// The current time.
     pub now: UnixMillis,
 }
 

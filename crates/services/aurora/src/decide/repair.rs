@@ -38,7 +38,7 @@ pub enum RepairDecision {
     Replace {
         /// The segment to replace, whose node is down.
         away: SegmentPlace,
-        /// The segment that is to take its place.
+        /// The new segment that is to replace the one whose node is down.
         by: SegmentPlace,
     },
     /// The replacement segment has caught up: keep only the quorum set that includes it.
@@ -150,7 +150,7 @@ mod tests {
 
     const AFTER_MS: u64 = 1_000;
 
-    /// Two nodes in zone a, one in b, one in c.
+    /// A test region with two storage nodes in zone a, and one each in zones b and c.
     struct Region {
         nodes: Vec<SegmentNode>,
         silent: BTreeMap<String, u64>,

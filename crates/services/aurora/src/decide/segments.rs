@@ -13,11 +13,11 @@ const WRITE_QUORUM: usize = 4;
 /// A node that could hold segments.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SegmentNode {
-    /// The node.
+    /// The id of the candidate node.
     pub node: NodeId,
-    /// Whether it renews its session.
+    /// Whether the node is alive: it renews its session with the catalog's leader.
     pub alive: bool,
-    /// How many segments it holds, of all volumes.
+    /// The number of segments that the node holds, over all volumes.
     pub segments: usize,
 }
 
@@ -31,7 +31,8 @@ pub fn decide_group(nodes: &[SegmentNode]) -> Option<Vec<SegmentPlace>> {
         zones.entry(node.node.zone()).or_default().push(node);
     }
     let mut zones: Vec<Vec<&SegmentNode>> = zones.into_values().map(by_preference).collect();
-    // Zones with a node alive first; of those, the emptiest. The sort is stable: equals stay in the order of names.
+    // Prefer zones with a live node, and among those the ones whose best node has the fewest segments. The sort is stable, so ties
+    // stay in the order of the zones' names.
     zones.sort_by_key(|zone| (!zone[0].alive, zone[0].segments));
     if zones.len() < ZONES {
         return None;

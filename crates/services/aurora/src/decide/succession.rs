@@ -36,7 +36,7 @@ pub struct DrainFacts {
     pub elapsed: Duration,
     /// How long idle sessions may stay on the draining engine: the setting `aurora_drain_ms`.
     pub drain_time: Duration,
-    /// Whether a user is connected.
+    /// Whether a user is still connected to the reader's draining engine.
     pub has_clients: bool,
     /// Whether the engine has stopped replicating from a running writer.
     pub is_stale: bool,
@@ -47,11 +47,11 @@ pub struct DrainFacts {
 /// The next step for a draining engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Drain {
-    /// Leave its sessions alone.
+    /// Leave the draining engine's sessions alone.
     Wait,
     /// Close the sessions that are between transactions.
     CloseIdle,
-    /// Stop the engine, even if it has sessions.
+    /// Stop the draining engine, even if it still has sessions.
     End,
 }
 

@@ -11,7 +11,7 @@ use quorate_rds::clusters::model::{Attempt, Cluster, ClusterStatus};
 
 /// Maximum attempts at one snapshot or restore.
 pub const ATTEMPTS_MAX: u32 = 5;
-/// The linear backoff after a failure, per attempt made.
+/// The backoff after a failed snapshot or restore attempt. It is multiplied by the number of attempts made.
 pub const RETRY_AFTER_MS: u64 = 1_000;
 /// How long a snapshot or restore may wait for its preconditions.
 pub const READY_WAIT_MS: u64 = 600_000;
@@ -27,7 +27,7 @@ pub struct TransferFacts<'a> {
     pub nodes: &'a [NodeId],
     /// The nodes that renew their sessions.
     pub alive: &'a BTreeSet<NodeId>,
-    /// The unmet precondition, if any.
+    /// The precondition that the snapshot or restore still waits for, if any.
     pub waits_for: Option<&'static str>,
     /// The current time.
     pub now: UnixMillis,
@@ -42,7 +42,7 @@ pub enum TransferDecision {
     Over(String),
     /// Start a new attempt at the snapshot or restore on a node.
     Begin {
-        /// The node.
+        /// The node that runs the new attempt at the snapshot or restore.
         node: NodeId,
         /// The sequence number of the attempt at the snapshot or restore.
         number: u32,
@@ -88,11 +88,12 @@ pub fn decide_transfer(facts: &TransferFacts<'_>) -> TransferDecision {
 /// How a snapshot or restore can read a cluster's volume with all acknowledged writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadingWay {
-    /// The volume is read while its writer runs, which sends the complete LSN to the segments.
+    /// The snapshot or restore reads the volume while its writer runs. The writer tells the segments up to which LSN the log is
+    /// complete.
     BesideWriter,
     /// There is no writer, so the snapshot or restore first opens the volume at an epoch of its own.
     AtOwnEpoch,
-    /// The volume cannot be read yet.
+    /// A snapshot or restore cannot read the volume yet.
     NotYet,
 }
 

@@ -31,7 +31,7 @@ pub struct TrialFacts<'a> {
     pub bases: &'a [Base<Lsn>],
     /// When the cluster was created.
     pub created_at: UnixMillis,
-    /// Time between two trial restores; 0: there are none.
+    /// The interval between trial restores of a cluster's backup; 0 disables them.
     pub every_ms: u64,
     /// Whether the cluster's log is archived. It is not once the cluster is being deleted.
     pub is_backed_up: bool,
@@ -56,7 +56,7 @@ pub enum TrialDecision {
     Cancel,
     /// The running trial restore is abandoned for this reason.
     Abandon(String),
-    /// A trial restore begins.
+    /// Start a trial restore of the cluster's backup.
     Begin {
         /// The node that runs the trial restore.
         node: NodeId,
@@ -124,15 +124,15 @@ pub fn is_trusted(backup: &ClusterBackup, base: &Base<Lsn>) -> bool {
 /// Whether the archive has the log that a trial restore needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialLog {
-    /// The log is archived, in these sequences of files.
+    /// The archive has all log that the trial restore needs, in these sequences of files.
     Archived(Vec<LogRun>),
     /// The log archiver has not reached the needed LSN yet.
     NotYet,
-    /// The base snapshot's log chain ended before the needed LSN.
+    /// The archive will never have that log: the base snapshot's contiguous range of archived log ended before the needed LSN.
     Never,
 }
 
-/// Finds the archived log from a base snapshot's LSN up to `to`.
+/// Finds the archived log that a trial restore needs, from its base snapshot's LSN up to the LSN `to`.
 #[must_use]
 pub fn decide_log(backup: &ClusterBackup, base: Lsn, to: Lsn) -> TrialLog {
     match backup.chains.iter().rfind(|chain| chain.after() <= base) {
@@ -163,7 +163,7 @@ pub struct Compared {
 pub enum TrialOutcome {
     /// The restored pages equal the live volume's.
     Passed(Compared),
-    /// An object is missing or damaged, or the pages differ.
+    /// The trial restore failed: an archive object is missing or damaged, or the restored pages differ from the live volume's.
     Failed(String),
     /// The trial restore could not finish, which says nothing about the backup.
     Abandoned(String),
@@ -172,9 +172,9 @@ pub enum TrialOutcome {
 /// The backup's record after a trial restore, and the event that reports the result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrialEnd {
-    /// The record.
+    /// The backup's record, updated with the trial restore's result.
     pub backup: ClusterBackup,
-    /// The event's text.
+    /// The message of the event that reports the trial restore's result.
     pub message: String,
     /// The event's category.
     pub category: EventCategory,

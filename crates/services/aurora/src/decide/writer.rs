@@ -31,28 +31,28 @@ pub struct WriterFacts<'a> {
 /// The decision about a cluster's writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WriterDecision {
-    /// The writer stays as it is.
+    /// The cluster keeps its current writer.
     Stay,
-    /// The cluster has no writer: this member becomes it, at the present epoch.
+    /// The cluster has no writer, so this member becomes the writer at the current epoch.
     Begin {
-        /// The member.
+        /// The DB instance identifier of the member that becomes the writer.
         member: String,
     },
     /// This member becomes the writer, at the next epoch.
     Promote {
-        /// The member.
+        /// The DB instance identifier of the member that is promoted to writer.
         to: String,
-        /// The reason for this decision, in a few words.
+        /// Why the member is promoted to writer, in a few words.
         reason: &'static str,
     },
     /// The writer remounts the volume on the same node, at the next epoch.
     Remount {
-        /// The reason for this decision, in a few words.
+        /// Why the writer remounts the volume, in a few words.
         reason: &'static str,
     },
     /// The writer's node is lost and no reader can take over, so the writer is recreated on another node, at the next epoch.
     PlaceAnew {
-        /// The reason for this decision, in a few words.
+        /// Why the writer is recreated on another node, in a few words.
         reason: &'static str,
     },
     /// Drop the user's failover request, because it cannot be carried out: there is no writer, no write quorum, or no running

@@ -1,4 +1,4 @@
-//! One Application Auto Scaling request: its parameters, and the scalable target that it names.
+//! The context of one Application Auto Scaling request: its parameters, and the scalable target that it names.
 
 use quorate_wire::frame::{Member, Refusal, TagChange, require};
 use serde_json::{Value, json};

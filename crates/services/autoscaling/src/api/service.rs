@@ -1,4 +1,4 @@
-//! The service: from a call to its operation.
+//! Dispatches Application Auto Scaling's API calls to their operations.
 
 use std::sync::Arc;
 
@@ -17,13 +17,13 @@ use crate::model::ID_PREFIX;
 use crate::region::ScalingRegion;
 use crate::scaler::scale;
 
-/// Application Auto Scaling for some regions.
+/// Application Auto Scaling, in all regions that this gateway serves.
 pub struct AutoScalingService {
     pub(super) regions: Arc<[ScalingRegion]>,
 }
 
 impl AutoScalingService {
-    /// Creates the service, and starts a task for each region, which scales its targets.
+    /// Creates the Application Auto Scaling service, and starts a task for each region that scales the region's targets.
     #[must_use]
     pub fn start(regions: Arc<[ScalingRegion]>) -> AutoScalingService {
         for own in 0..regions.len() {

@@ -1,4 +1,4 @@
-//! The calls that only read.
+//! CloudFormation's read-only API operations.
 
 use std::collections::BTreeSet;
 

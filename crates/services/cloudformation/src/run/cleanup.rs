@@ -91,7 +91,8 @@ impl Job<'_> {
                     .chain(&stuck)
                     .any(|other| other.depends_on.contains(&resource.id))
             });
-            // An update that stopped halfway can leave a cycle.
+            // An update that stopped halfway can leave a cycle of dependencies among the resources. Break it by removing the first
+            // one.
             let Some(at) = free.or((stuck.is_empty() && !left.is_empty()).then_some(0)) else {
                 break;
             };
@@ -135,7 +136,7 @@ impl Job<'_> {
                 RemovalPolicy::Delete
             }
             RemovalPolicy::RetainExceptOnCreate => RemovalPolicy::Retain,
-            // The resource never became available, so it gets no snapshot.
+            // A resource without a physical id was never created successfully, so no final snapshot is taken of it.
             RemovalPolicy::Snapshot if resource.physical_id().is_empty() => RemovalPolicy::Delete,
             policy => policy,
         }

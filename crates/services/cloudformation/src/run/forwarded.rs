@@ -35,7 +35,8 @@ impl Job<'_> {
         .await
     }
 
-    /// Describes the resource's stack at the forwarded endpoint, once no operation on it is in progress.
+    /// Waits until the resource's one-resource stack at the external CloudFormation endpoint has no operation in progress, and
+    /// describes it. None if that stack is deleted.
     async fn settled(&self, resource: &Resource) -> Result<Option<Value>> {
         let since = Instant::now();
         while let Some(answer) = self.ask("DescribeStacks", resource).await?

@@ -18,7 +18,7 @@ pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(300);
 
 impl Jobs for StackRegion {
     const NAME: &'static str = "stacks";
-    /// The ids of the stack and of its operation.
+    /// The ids of a stack and of the operation (such as an update) that runs on it.
     type Key = (String, String);
 
     fn wanted(&self, view: &View) -> Result<BTreeSet<Self::Key>, CatalogError> {
@@ -75,7 +75,7 @@ impl<'a> Job<'a> {
             .map(drop)
     }
 
-    /// Writes the stack in a new status, together with `txn`.
+    /// Commits the stack's record with a new status, in one transaction with the writes in `txn`.
     pub(super) async fn enter(
         &mut self,
         status: Status,

@@ -19,7 +19,7 @@ use crate::references::{generate_secret, resolve};
 
 /// The timeout for a resource to become ready. A restore or a new index may take hours.
 const READY_WITHIN: Duration = Duration::from_secs(36 * 3_600);
-/// How long a call is retried while its resource is busy.
+/// How long a stack retries an API call while the resource that it changes is busy.
 const BUSY_MAX: Duration = Duration::from_secs(60);
 const STEPS_MAX: usize = 2_000;
 const FAILED_STATES: [&str; 4] = ["fail", "incompatible", "inaccessible", "storage-full"];
@@ -64,7 +64,8 @@ impl Job<'_> {
         resource.wanted = self.settings(own, resource)?;
         if resource.applied.is_null() {
             let creation = own.creation(&resource.identity, &resource.wanted);
-            // Fail before anything is created if a property has no API call that could apply it.
+            // Plan the first update after the creation as a dry run. A property that no API call can apply then fails before the
+            // resource is created.
             own.next_step(
                 &resource.identity,
                 &creation.applied,
@@ -196,7 +197,7 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Describes the resource; none if it does not exist or cannot be read.
+    /// Describes a stack's resource through its service's API. None if it does not exist, or its type has no call that reads it.
     pub(super) async fn describe(
         &self,
         own: &ResourceType,

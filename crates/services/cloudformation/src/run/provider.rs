@@ -1,4 +1,4 @@
-//! The resource providers: how each type of stack resource is created, or skipped.
+//! CloudFormation's resource providers: they create each type of stack resource, or skip it.
 
 use quorate_templates::types::{Identity, ResourceType};
 use quorate_templates::value::{set, text};
@@ -44,7 +44,7 @@ impl Provider {
 }
 
 impl Job<'_> {
-    /// Whether unchanged properties mean that there is nothing to do.
+    /// Whether a stack resource needs no update, given that its template properties are unchanged.
     pub(super) fn is_current(&self, provider: Provider, resource: &Resource) -> Result<bool> {
         Ok(match provider {
             Provider::Own(own) => self.settings(own, resource)? == resource.wanted,

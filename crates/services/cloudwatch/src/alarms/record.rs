@@ -83,16 +83,16 @@ impl AlarmHistory {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum AlarmState {
-    /// Within the threshold.
+    /// The alarm's metric is within its threshold.
     Ok,
     /// Beyond the threshold.
     Alarm,
-    /// Unknown.
+    /// The alarm has too little data to tell whether its metric is within the threshold.
     InsufficientData,
 }
 
 impl AlarmState {
-    /// The word on the wire.
+    /// The alarm state's name in CloudWatch's API.
     pub fn word(self) -> &'static str {
         match self {
             AlarmState::Ok => "OK",

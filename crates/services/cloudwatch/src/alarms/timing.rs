@@ -1,4 +1,5 @@
-//! When an alarm is evaluated: its window, its warm-up, and the samples that a percentile needs. Pure.
+//! The timing rules of a CloudWatch alarm's evaluation: its window, its warm-up period, and the minimum samples for a percentile.
+//! Pure.
 
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
@@ -20,7 +21,7 @@ pub(super) fn wall_clock_end_s(
     let name = window["Timezone"].as_str().unwrap_or("UTC");
     let offset = offset_of(name, now_s)
         .ok_or_else(|| Refusal::Invalid(format!("The Timezone {name:.64} is not known.")))?;
-    // Weeks begin on Monday, and the epoch was a Thursday.
+    // Add three days so that weekly periods begin on a Monday: the Unix epoch was a Thursday.
     let local_s = now_s.cast_signed() + i64::from(offset.seconds()) + 3 * DAY_S;
     Ok(Some(
         now_s.saturating_sub(local_s.unsigned_abs() % period_s),

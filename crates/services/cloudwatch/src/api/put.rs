@@ -12,7 +12,7 @@ use crate::query::MetricShape;
 use crate::refusal::invalid_combination;
 use crate::refusal::invalid_value;
 
-/// AWS's limits on a `PutMetricData` request.
+/// This and the following constants are AWS's limits on a `PutMetricData` request.
 const DATA_MAX: usize = 1_000;
 const VALUES_MAX: usize = 150;
 const DIMENSIONS_MAX: usize = 30;

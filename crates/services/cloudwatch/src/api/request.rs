@@ -1,4 +1,4 @@
-//! One call and its request parameters.
+//! A parsed CloudWatch API call, with accessors for its request parameters.
 
 use quorate_wire::frame::{Refusal, TagChange};
 
@@ -25,7 +25,7 @@ impl Request<'_> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
-    /// The number of datapoints that earlier pages had.
+    /// Parses the request's `NextToken`, which is the number of data points that earlier pages returned.
     pub(super) fn offset(&self) -> Result<usize, Refusal> {
         let token = &self.input.next_token;
         token

@@ -1,5 +1,5 @@
-//! Which calls stay local when CloudWatch is forwarded: those on metric alarms, which may stop FIS experiments, and on the
-//! metrics that alarms can watch.
+//! Decides which CloudWatch calls Quorate answers itself when the service is forwarded to another endpoint. Those are the calls on
+//! metric alarms, which may stop FIS experiments, and on the metrics that such alarms can watch.
 
 use quorate_control::{View, key_of};
 use quorate_wire::service::Side;

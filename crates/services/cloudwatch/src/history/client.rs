@@ -45,7 +45,7 @@ impl MetricHistory {
         })
     }
 
-    /// Seconds after the end of a period by which its samples are stored, unless something is wrong.
+    /// The number of seconds after a metric's period ends by which its samples are normally stored in the history.
     #[must_use]
     pub fn delay_s(&self) -> u64 {
         2 + self.recorder.minute_s() / 20
@@ -81,7 +81,8 @@ impl MetricHistory {
         samples: Vec<(Metric, &'static str, u64, Summary)>,
     ) -> Result<(), Refusal> {
         let mut held = self.users.lock().await;
-        // Take the samples out of the shared recorder: after a failure the client resends them, so the recorder must not.
+        // Take the shared recorder, and put it back only on success. After a failure the API's client resends its samples, so the
+        // recorder must not resend them too.
         let recorder = std::mem::take(&mut *held);
         for (metric, unit, at_s, summary) in samples {
             recorder.add(metric, unit, at_s, &summary);

@@ -78,7 +78,8 @@ impl MetricReplica {
         tokio::task::spawn_blocking(move || work(&store)).await?
     }
 
-    /// Removes old points and fetches missing ones, until the future is dropped.
+    /// Periodically removes expired data points from this replica of the metric history, and fetches missing ones from `peers`.
+    /// Runs until the future is dropped.
     pub async fn run(self, peers: Vec<NodeInfo>, caller: Arc<Caller>, minute_s: u64) {
         loop {
             match self

@@ -14,7 +14,8 @@ pub(super) const HOUR_S: u64 = 3_600;
 pub(crate) const KEPT_S: u64 = 15 * 24 * HOUR_S;
 /// The size limit of the metric history. Beyond it, the oldest hours are deleted early.
 const BYTES_MAX: u64 = 1 << 30;
-/// The limits on an hour's file size and on the number of series, beyond which custom metrics are refused.
+/// The limits of the metric history: the size of one hour's file, and the number of time series. Beyond either, custom metrics are
+/// refused.
 const HOUR_BYTES_MAX: u64 = 4 << 20;
 const SERIES_MAX: usize = 50_000;
 /// Maximum data points in one response.
@@ -24,7 +25,7 @@ const ENDING: &str = ".v1";
 
 pub(super) struct Store {
     folder: PathBuf,
-    /// The newest points of each series, read at the first use. Whoever changes a file holds this lock.
+    /// The newest data points of each time series, loaded at first use. Any change of a metrics file must hold this lock.
     newest: Mutex<Option<Batch>>,
 }
 
@@ -84,7 +85,7 @@ impl Store {
         work(held.get_or_insert_default())
     }
 
-    /// Stores a batch. Returns the users' metrics for which there was no space.
+    /// Stores a batch of metric data points. Returns the custom metrics that were refused for lack of space.
     pub(super) fn write(&self, batch: Batch) -> io::Result<BTreeSet<Metric>> {
         let mut hours: BTreeMap<u64, Batch> = BTreeMap::new();
         for (metric, series) in batch.0 {
@@ -113,7 +114,7 @@ impl Store {
         })
     }
 
-    /// The points of some metrics; none if they are too many.
+    /// Reads the stored data points of these metrics in a time span. None if there are too many points.
     pub(super) fn read(
         &self,
         metrics: &BTreeSet<Metric>,
@@ -150,7 +151,7 @@ impl Store {
         Ok(Some(all))
     }
 
-    /// The newest points of the series whose namespaces begin with `prefix`.
+    /// The newest data points of each time series whose namespace begins with `prefix`, and that has data from `since_s` on.
     pub(super) fn newest(&self, prefix: &str, since_s: u64) -> io::Result<Batch> {
         self.with_newest(|newest| {
             let found = newest.0.iter().filter(|(metric, series)| {
@@ -314,7 +315,7 @@ mod tests {
             .unwrap();
         let (slot, samples) = found.0[&latency].points.first_key_value().unwrap();
         assert_eq!((slot.at_s, slot.writer), (7_200, 9));
-        // The samples were 1, 10 and 100.
+        // The fixture file holds a summary of the samples 1, 10 and 100.
         assert_eq!(
             [samples.count, samples.sum, samples.min, samples.max],
             [3.0, 111.0, 1.0, 100.0]

@@ -19,7 +19,7 @@ pub(super) enum Expression {
     Number(f64),
     /// A string, or a keyword such as `REPEAT`.
     Text(String),
-    /// The result of another query.
+    /// A reference, by id, to the result of another metric query.
     Id(String),
     List(Vec<Expression>),
     Call(String, Vec<Expression>),

@@ -1,4 +1,4 @@
-//! The labels of results. Pure.
+//! Computes the labels of the time series that a CloudWatch metric query returns. Pure.
 
 use crate::query::math::{self, Line};
 

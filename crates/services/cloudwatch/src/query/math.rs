@@ -13,7 +13,7 @@ use crate::query::statistic::Statistic;
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Line {
     pub(crate) label: String,
-    /// The metric and the statistic that it comes from, for labels.
+    /// The metric and statistic from which this time series was read, for building its label.
     pub(super) metric: Option<(Metric, Statistic)>,
     pub(super) period_s: u64,
     pub(crate) points: BTreeMap<u64, f64>,

@@ -18,16 +18,16 @@ use crate::refusal::invalid_combination;
 /// AWS's limits on the number of queries and of search results.
 const QUERIES_MAX: usize = 500;
 const FOUND_MAX: usize = 500;
-/// The most data points that evaluating one call's queries may compute: a hundred times AWS's largest response.
+/// The most data points that the metric queries of one CloudWatch call may compute. It is a hundred times AWS's largest response.
 const WORK_MAX: u64 = 10_000_000;
 /// The most seconds of metric history that one read fetches, summed over all its metrics.
 const READ_S_MAX: u64 = 400_000;
 
 pub(crate) struct Plan {
     queries: Vec<Query>,
-    /// The data sources, by query id or search key.
+    /// The stored metrics and searches that the metric queries read, by query id or search key.
     sources: BTreeMap<String, Source>,
-    /// The expressions, in dependency order.
+    /// The metric math expressions with their query ids, in dependency order.
     expressions: Vec<(String, Expression)>,
     /// The shortest period among the plan's queries.
     pub(crate) period_s: u64,
@@ -251,7 +251,7 @@ fn in_order(
     Ok(ordered)
 }
 
-/// The intermediate results of evaluating a plan's metric queries.
+/// The intermediate results of evaluating a plan's CloudWatch metric queries.
 struct Sheet<'a> {
     plan: &'a Plan,
     span_s: Range<u64>,

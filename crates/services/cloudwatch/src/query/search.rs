@@ -9,7 +9,7 @@ const SIGNS: &str = "{}(),=";
 
 #[derive(Debug, Clone)]
 pub(super) enum Search {
-    /// A `SEARCH` schema: a namespace, and the names of all of a metric's dimensions.
+    /// The schema of a CloudWatch `SEARCH` expression: a metric's namespace, and the names of all its dimensions.
     Schema(String, BTreeSet<String>),
     /// A search term, matched against one named property of a metric, or against any. A quoted term must equal the whole value.
     Term(Option<String>, String),
@@ -82,7 +82,7 @@ impl Search {
     }
 }
 
-/// The terms up to a closing bracket.
+/// Parses the terms of a `SEARCH` expression up to and including the next closing parenthesis.
 fn group(tokens: &mut Tokens<'_>, property: Option<&str>, depth: usize) -> Option<Search> {
     let mut any = Vec::new();
     let mut all = Vec::new();

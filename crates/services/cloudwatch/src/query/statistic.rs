@@ -1,4 +1,4 @@
-//! The statistics of a period.
+//! CloudWatch's statistics, which aggregate the samples of one period.
 
 use quorate_metrics::Summary;
 use quorate_wire::frame::Refusal;

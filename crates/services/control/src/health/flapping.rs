@@ -8,22 +8,22 @@ const STEADY_ROUNDS: u32 = 6;
 /// The other voters' state in one round of the health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Peers {
-    /// No other voter answered.
+    /// No other voter of the catalog answered this round of the health check.
     Silent,
-    /// The other voters have a quorum of their own, and had no outage.
+    /// The catalog's other voters have a quorum without this node, and had no outage.
     Steady,
-    /// The other voters may need this node for a quorum.
+    /// In this round of the health check, the catalog's other voters may need this node for a quorum.
     Unsteady,
 }
 
-/// The verdict on a host's link.
+/// The health check's verdict on this host's network link to the other hosts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Link {
     #[default]
     Usable,
-    /// This host's link is down again, or the other hosts are down.
+    /// The health check cannot tell whether this host's network link is down again, or the other hosts are down.
     Suspect,
-    /// The other voters have confirmed that the repeated link outages were this host's.
+    /// This host's network link is flapping: the catalog's other voters have confirmed that the repeated outages were this host's.
     Flapping,
 }
 

@@ -13,7 +13,8 @@ use tokio::net::TcpStream;
 pub(super) const RETRANSMITTED_AFTER: Duration = Duration::from_millis(200);
 /// The timeout of a test handshake. A lost SYN is sent again only after a second.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(450);
-/// The handshakes in one burst. With the threshold below, 30% packet loss is detected in 99 of 100 bursts, and 2% in one.
+/// The number of TCP handshakes in one test for packet loss. With the threshold `LOST_MIN`, 99 of 100 tests detect 30% loss, and
+/// only one of 100 reports 2% loss.
 const HANDSHAKES: usize = 24;
 const LOST_MIN: usize = 3;
 
@@ -24,7 +25,7 @@ pub(super) async fn loses_packets(peers: Vec<SocketAddr>) -> bool {
 }
 
 fn are_all_lossy(lost_by_link: &[usize]) -> bool {
-    // Require loss on several links: a single link does not show which end is at fault.
+    // Require packet loss on the links to several peers: one lossy link does not show which of its ends is at fault.
     lost_by_link.len() > 1
         && lost_by_link
             .iter()

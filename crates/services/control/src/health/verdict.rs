@@ -67,7 +67,8 @@ pub(super) fn decide_fault(local: Option<Fault>, peers: &[PeerProbe]) -> Option<
     if local.is_some() && all(|peer| peer.has_local_fault == Some(false)) {
         return local;
     }
-    // A host that loses packets rarely gets all replies within one health check round, so use each peer's latest reply.
+    // A host that loses packets rarely hears from all peers within one health check round. So use each peer's latest reply, from
+    // any round.
     if local == Some(Fault::LosesPackets) {
         return local.filter(|_| all(|peer| peer.was_healthy));
     }
@@ -243,7 +244,8 @@ mod tests {
             LeaseStatus::Lapsed,
             &[SILENT, peer(LeaseStatus::Held)]
         ));
-        // The link is back, and the node has no lease because it has withdrawn.
+        // The node is no longer cut off once its network link is back. It lacks a lease only because it has withdrawn from the
+        // region.
         assert!(!is_cut_off(LeaseStatus::Lapsed, &[with_peer, with_peer]));
     }
 }

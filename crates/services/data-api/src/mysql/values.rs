@@ -1,4 +1,5 @@
-//! MySQL's values, typed as its JDBC driver types them.
+//! Converts the Data API's parameters and results from and to MySQL's values. Results get the types that MySQL's JDBC driver gives
+//! them.
 
 use jiff::civil::Time;
 use mysql_async::Value;

@@ -174,7 +174,8 @@ impl Session for Postgres {
     async fn step(&mut self, step: Step) -> Result<(), Refusal> {
         let sql = match step {
             Step::Begin => "BEGIN",
-            // After an error, COMMIT alone rolls back and reports success.
+            // After an error in the transaction, PostgreSQL's `COMMIT` rolls back and still reports success. The `SELECT` before it
+            // makes that an error.
             Step::Commit => "SELECT; COMMIT",
             Step::Rollback => "ROLLBACK",
             Step::Ping => "",

@@ -1,4 +1,4 @@
-//! A session without an engine, and the rules for keeping sessions.
+//! Tests of how the Data API keeps and expires database sessions, with a mock session.
 
 use async_trait::async_trait;
 

@@ -65,7 +65,7 @@ impl Request<'_> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
-    /// The event source mapping with the request's settings applied.
+    /// Applies the request's settings to the event source mapping `before`, or to a new mapping if that is none.
     fn changed(&self, before: Option<Mapping>) -> Result<Mapping, Refusal> {
         let mut mapping = before.unwrap_or_else(|| Mapping {
             stream_arn: self.input.event_source_arn.cloned().unwrap_or_default(),

@@ -60,7 +60,7 @@ pub(super) const OPERATIONS: [&str; 50] = [
     "UpdateTimeToLive",
     OTHER,
 ];
-/// The label for all other operations.
+/// The metric label for the DynamoDB operations that are not in `OPERATIONS`.
 const OTHER: &str = "Other";
 /// The HTTP status classes that label the request counters.
 const STATUSES: [&str; 3] = ["2xx", "4xx", "5xx"];
@@ -87,7 +87,7 @@ struct Operation {
 /// A snapshot of one operation's counters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Counts {
-    /// The operation.
+    /// The name of the DynamoDB operation that is counted.
     pub operation: &'static str,
     /// Answers by class of status, as in `2xx`.
     pub statuses: Vec<(&'static str, u64)>,

@@ -1,4 +1,4 @@
-//! Bodies on the wire: gzip both ways, and the checksum that SDKs verify.
+//! The encoding of DynamoDB's HTTP bodies: gzip for requests and responses, and the response checksum that SDKs verify.
 
 use std::io::{Read, Write};
 

@@ -15,7 +15,7 @@ const CORAL: &str = "com.amazon.coral.service#";
 /// The namespace of `ValidationException`.
 const VALIDATE: &str = "com.amazon.coral.validate#";
 
-/// An error as the caller reads it.
+/// A DynamoDB API error, with the HTTP status, code and message that the client receives.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[error("{code}: {message}")]
 pub(crate) struct ApiError {
@@ -145,7 +145,7 @@ impl ApiError {
         self
     }
 
-    /// The answer's body.
+    /// The JSON body of the error response.
     pub(crate) fn body(&self) -> Value {
         let mut body = self.members.clone();
         body.insert(
@@ -153,7 +153,7 @@ impl ApiError {
             json!(format!("{}{}", self.namespace, self.code)),
         );
         if !self.message.is_empty() {
-            // AWS capitalizes the message field in these errors.
+            // AWS spells the JSON field `Message`, with a capital, in these errors only.
             let capital = [
                 "TransactionCanceledException",
                 "SerializationException",

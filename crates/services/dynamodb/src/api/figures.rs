@@ -24,8 +24,8 @@ pub trait TableFigures: Send + Sync {
     /// old; these are a second old.
     fn refresh<'a>(&'a self, name: &'a str) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 
-    /// Items and bytes of a table (`IndexNumber::TABLE`) or of one of its global indexes, by the last answers of its
-    /// partitions.
+    /// The item count and size in bytes of a table (`IndexNumber::TABLE`) or of one of its GSIs, as its partitions last reported
+    /// them.
     fn figures(&self, table: TableNumber, index: IndexNumber) -> (u64, u64);
 }
 

@@ -15,7 +15,7 @@ use crate::model::{IndexNumber, KeyRole, Ranking, TableNumber, TableRecord};
 /// evicted.
 const KEYS_MAX: usize = 512;
 
-/// The key of a request, where Contributor Insights is enabled.
+/// The item key that one request accesses, as Contributor Insights counts it for a table or GSI.
 #[derive(Debug)]
 pub(crate) struct Contributor {
     table: TableNumber,

@@ -1,4 +1,4 @@
-//! A region as the API sees it.
+//! The DynamoDB API's access to one region.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ pub struct DynamoDbRegion {
     pub catalog: Catalog,
     /// The RPC client for the region's partitions.
     pub calls: Arc<PartitionCalls>,
-    /// The connections to other regions.
+    /// The RPC links to other regions.
     pub links: Arc<Links>,
     /// The source of the item counts and sizes of the region's tables.
     pub figures: Arc<dyn TableFigures>,

@@ -1,4 +1,4 @@
-//! The service as the gateway sees it: one call in, one answer out.
+//! The DynamoDB service that the gateway calls. It dispatches each API call, and builds its HTTP response.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -38,7 +38,7 @@ pub struct DynamoDbService {
 }
 
 impl DynamoDbService {
-    /// The service over these regions.
+    /// Creates the DynamoDB service for these regions.
     #[must_use]
     pub fn new(regions: impl IntoIterator<Item = DynamoDbRegion>) -> DynamoDbService {
         let regions = regions

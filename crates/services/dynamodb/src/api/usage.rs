@@ -23,11 +23,11 @@ pub(super) const WRITE_UNITS: &str = "ConsumedWriteCapacityUnits";
 pub(super) const RETURNED_BYTES: &str = "ReturnedBytes";
 const LATENCY: &str = "SuccessfulRequestLatency";
 
-/// The dimensions of a metric.
+/// The subject that a DynamoDB metric is counted for, which determines its CloudWatch dimensions.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Of {
     Region,
-    /// A global index, or the table itself.
+    /// The metric is of one GSI, or of the table itself.
     Index(TableNumber, IndexNumber),
     Operation(TableNumber, &'static str),
     /// A stream, identified by its table and its id within that table.
@@ -36,7 +36,7 @@ pub(super) enum Of {
 
 type Counted = HashMap<(Of, &'static str), Summary>;
 
-/// The samples of the present minute, in one region.
+/// The samples of DynamoDB's CloudWatch metrics that were counted in the current minute, in one region.
 #[derive(Default)]
 pub struct Usage {
     counted: Mutex<Counted>,
@@ -108,7 +108,7 @@ impl Usage {
         }
     }
 
-    /// Hands each minute's samples to the recorder, until the future is dropped.
+    /// Passes DynamoDB's samples to the metrics recorder after each minute, until the future is dropped.
     pub async fn report(self: Arc<Self>, view: View, recorder: Recorder) {
         loop {
             let (at_s, rest) = recorder.period();

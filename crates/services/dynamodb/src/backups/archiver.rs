@@ -235,8 +235,8 @@ impl Archiver<'_> {
                 let name = backup.log_file(chain.log.end)?;
                 chain.log.end += 1;
                 match file.store(site, &name).await {
-                    // An earlier attempt stored this change log file, but died before updating the catalog. It began at the same
-                    // log positions, so its file is equally valid.
+                    // An earlier attempt stored this file of the backup's change log, but died before updating the catalog. That
+                    // file begins at the same log positions as ours, so keep it and continue from its end.
                     Err(JobError::Archive(ArchiveError::AlreadyThere { .. })) => {
                         chain.end = FileReader::fetch(site, None, &name).await?.end;
                         continue;

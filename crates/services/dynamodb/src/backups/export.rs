@@ -122,7 +122,7 @@ impl Files<'_> {
         let packed = packed.finish()?;
         let name = hex::encode(&Md5::digest(format!("{}/{}", self.id, self.listed.len()))[..13]);
         let file = format!("data/{name}.{}.gz", self.export.encoding.extension());
-        // Incremental exports share one folder.
+        // All incremental exports share one data folder, while each full export has its own.
         let key = self.transfer.key(&if self.export.increment.is_some() {
             file
         } else {

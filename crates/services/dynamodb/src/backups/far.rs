@@ -23,7 +23,7 @@ pub(crate) const RECOVERY: &str = "dynamodb.recovery";
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Recovery {
     pub(crate) table: TableRecord,
-    /// The table's continuous backup, and a timestamp that covers all acknowledged writes.
+    /// The table's continuous backup, and a timestamp that covers all of the table's acknowledged writes.
     pub(crate) backup: Option<(Backup, UnixMillis)>,
 }
 

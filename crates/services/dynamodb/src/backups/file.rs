@@ -85,7 +85,7 @@ impl FileReader {
         })
     }
 
-    /// The next changes; none at the end.
+    /// Reads the next batch of item changes from a backup file; none at the file's end.
     pub(super) async fn next(&mut self) -> io::Result<Option<Vec<Change>>> {
         // A job can be cancelled only at an await point.
         tokio::task::yield_now().await;

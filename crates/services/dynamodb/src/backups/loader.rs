@@ -58,7 +58,8 @@ fn next_batch(items: &mut Seeds) -> Result<Option<Vec<WriteOp>>, JobError> {
     Ok((!batch.is_empty()).then_some(batch))
 }
 
-/// Sends each partition its writes. Those to retry stay in `waiting`, and the reason is returned.
+/// Sends the writes in `waiting` to their partitions. Those that must be retried stay in `waiting`, and the reason for that is
+/// returned.
 async fn send(
     site: &Site,
     table: &Stored<TableRecord>,

@@ -118,7 +118,7 @@ impl<'a> BackupReader<'a> {
         Ok(())
     }
 
-    /// Emits one change for each item that changed from `from` on and before the target time.
+    /// Calls `each` with one change for every item that changed at or after `from`, and before the target point in time.
     pub(super) async fn changes(
         &self,
         from: UnixMillis,
@@ -135,8 +135,8 @@ impl<'a> BackupReader<'a> {
         self.hand_over(each).await
     }
 
-    /// Reads a backup's change log from the start of the full copy (base backup) that suits `from`. Stops once past both that
-    /// copy's end and the restore time. Returns the base backup.
+    /// Chooses the base backup (full copy) from which the time `from` can be restored, and returns it. Calls `each` with the change
+    /// log's entries from that backup's start, until both its end and the target time are passed.
     async fn read_log(
         &self,
         from: UnixMillis,

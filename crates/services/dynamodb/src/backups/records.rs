@@ -6,7 +6,7 @@ use quorate_control::{Catalog, CatalogError, Stored, Txn, View};
 use crate::model::{Backup, BackupState, Filling, TableRecord, Transfer, Way};
 use crate::routing::{PartitionCalls, RouteError};
 
-/// Fixes a backup's point in time, unless it already has one.
+/// Chooses and records the point in time that a table's backup captures, unless the backup already has one.
 pub(crate) async fn fix_point(
     catalog: &Catalog,
     calls: &PartitionCalls,

@@ -12,9 +12,9 @@ use crate::backups::reader::BackupReader;
 use crate::backups::site::Site;
 use crate::model::{BackupPoint, FailedRestore, Filling, Resumed, TableRecord, TableStatus};
 
-/// Attempts in a row that may fail with a non-transient error, such as a damaged object.
+/// The most consecutive attempts to restore a table that may fail with a non-transient error, such as a damaged archive object.
 const ATTEMPTS_MAX: u32 = 6;
-/// The delay between attempts: the archive's file system may be recovering.
+/// The delay between attempts to restore a table. The archive's file system may be recovering meanwhile.
 const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
 
 /// Restores the table so that it can become active, or abandons the restore. After a transient error the job runs again.

@@ -38,7 +38,8 @@ const ANSWER_WAIT: Duration = Duration::from_secs(5);
 enum Job {
     /// The job that archives the change log of a continuous backup, once that has a full copy of the items.
     Log(String),
-    /// The job for all other work on a backup that still captures its table's changes, such as a full copy of the items.
+    /// The job for a backup that still captures its table's changes. It does all work except archiving the change log, such as a
+    /// full copy of the items.
     Backup(String),
     Removal(String),
     Restore(String),

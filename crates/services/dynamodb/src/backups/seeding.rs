@@ -38,8 +38,8 @@ const SEEDED_BYTES_MIN: u64 = 8 << 20;
 /// The kind of object that a bulk load fills: a new table or a new GSI.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Goal {
-    /// A table that is being created, with its indexes. Each bulk load attempt allocates a new internal table number, which the
-    /// table then takes.
+    /// The bulk load fills a table that is being created, with its indexes. Each attempt allocates a new internal table number,
+    /// which the table then takes.
     Table,
     /// A GSI that is added to a table. Its rows are stored under a new internal table number, which each bulk load attempt
     /// allocates. The base table keeps its number.
@@ -133,7 +133,7 @@ where
     }
 }
 
-/// Allocates table or partition numbers from the region's counter.
+/// Allocates new table or partition numbers for a bulk load, by applying `take` to the region's counter in the catalog.
 async fn draw<T>(site: &Site, take: impl Fn(&mut IdCounter) -> T) -> Result<T, JobError> {
     let taken = std::sync::Mutex::new(None);
     let change = |counter: &mut IdCounter| {

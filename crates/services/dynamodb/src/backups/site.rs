@@ -14,10 +14,10 @@ use crate::backups::error::JobError;
 use crate::model::Backup;
 use crate::routing::PartitionCalls;
 
-/// The node on which backup jobs run.
+/// The dependencies and settings of the DynamoDB backup jobs on one node.
 pub struct Site {
     pub(crate) own: NodeId,
-    /// The names of the jobs on this node that are loading a table or an index.
+    /// The names of this node's running jobs that load data into a table or a GSI.
     pub(crate) fills: watch::Sender<Vec<String>>,
     /// A folder for temporary files. It is emptied at each start.
     pub(crate) scratch: PathBuf,

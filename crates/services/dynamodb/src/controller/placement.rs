@@ -42,7 +42,7 @@ pub struct Placement {
     homes: BTreeMap<NodeId, HomeId>,
 }
 
-/// A node's load, as placement counts it.
+/// The number of DynamoDB partition replicas on a node, and of those that lead. Placement balances both.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Load {
     replicas: u64,
@@ -101,7 +101,7 @@ impl Placement {
         }
     }
 
-    /// Chooses the nodes of one more partition and the one that is to lead it. `None` when no node is alive.
+    /// Chooses the nodes for a new partition's replicas, and the one that is to lead it. `None` when no node is alive.
     pub fn take(&mut self) -> Option<(Vec<NodeId>, NodeId)> {
         let mut zones: BTreeMap<ZoneName, (Load, NodeId)> = BTreeMap::new();
         for (node, load) in &self.nodes {

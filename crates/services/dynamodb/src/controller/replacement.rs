@@ -26,10 +26,10 @@ pub enum Liveness {
     Gone,
 }
 
-/// A registered node, as far as the controller knows it.
+/// The DynamoDB controller's view of a registered node: its liveness and its data folder's id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NodeSeen {
-    /// The node's liveness.
+    /// Whether the node is up, temporarily unreachable, or down for so long that its replicas are rebuilt.
     pub presence: Liveness,
     /// The id of the node's data folder, which changes when its data is lost; none until the node has reported one.
     pub home: Option<HomeId>,
@@ -92,7 +92,7 @@ impl ReplacementFacts<'_> {
     fn begin(&self, node: &NodeId, placement: &Placement) -> Option<Move> {
         let others = self.record.replicas.iter().filter(|other| *other != node);
         let healthy = others.filter(|other| self.is_healthy(other)).count();
-        // The remaining replicas need a quorum to agree on the move.
+        // A replica move is a Raft membership change, so the partition's other replicas must form a quorum.
         if 2 * healthy <= self.record.replicas.len() {
             return None;
         }
@@ -113,7 +113,8 @@ impl ReplacementFacts<'_> {
         })
     }
 
-    /// Amends a move whose target node is down or has lost its data.
+    /// Revises a replica move whose target node is gone or has lost its data. Returns none for no change, and `Some(None)` to
+    /// abandon the move.
     fn amend(&self, moving: &Move, placement: &Placement) -> Option<Option<Move>> {
         if self.presence(&moving.joins) == Liveness::Gone {
             let returned = moving.leaves != moving.joins && self.is_healthy(&moving.leaves);
@@ -222,7 +223,7 @@ mod tests {
     const THREE: [(&str, Liveness, u64); 3] =
         [("a-1", Here, 1), ("b-1", Here, 2), ("c-1", Here, 3)];
 
-    /// The three default test nodes with one of them changed, plus any further nodes.
+    /// The three default test nodes, with `changed` replacing the one of its name, followed by the nodes in `more`.
     fn with(
         changed: (&'static str, Liveness, u64),
         more: &[(&'static str, Liveness, u64)],

@@ -149,7 +149,7 @@ impl TableController {
         self.tables.iter().filter_map(plan).collect()
     }
 
-    /// Plans the replicas to move to another node, or to rebuild in place.
+    /// Plans moving partitions' replicas to other nodes, or rebuilding them on the same node.
     fn plan_moves(&self, nodes: &Nodes, placement: &mut Placement, plans: &mut Vec<Plan>) {
         let partitions = || self.partitions.iter();
         let mut under_way = partitions().filter(|p| p.record.moving.is_some()).count();
@@ -184,7 +184,7 @@ impl TableController {
 
 impl Controller for TableController {
     fn plans(&mut self, view: &View, roster: Roster) -> Result<Vec<Plan>, CatalogError> {
-        // If anything below fails, the next poll makes a full pass.
+        // Clear the note that the last poll found no work. If anything below fails, the next poll then makes a full pass.
         let settled = self.settled.take();
         let records_changed = self.refresh(view)?;
         let nodes = self.nodes(&roster);
@@ -236,8 +236,8 @@ impl Controller for TableController {
     }
 }
 
-/// The partition's record, updated for a node that was declared lost and has returned with a new data folder. Its replica is not a
-/// Raft voter, so it can rejoin at once.
+/// Updates a partition's record for a node that was declared lost, and has returned with a new data folder. The node's replica is
+/// not a Raft voter, so it can rejoin at once. None if the partition has no such node.
 fn rehomed(record: &PartitionRecord, nodes: &Nodes) -> Option<PartitionRecord> {
     let mut lost = record
         .joined
@@ -278,7 +278,8 @@ fn placeable(nodes: &Nodes) -> Vec<NodeId> {
     let lost = nodes
         .iter()
         .filter(|(_, seen)| seen.home == Some(HomeId::LOST));
-    // A partition with two of its initial replicas on lost nodes would never have a quorum.
+    // Place no new partition while nodes in two zones are declared lost. With two of its initial replicas on those nodes, it would
+    // never have a quorum.
     let lost_zones: BTreeSet<_> = lost.map(|(node, _)| node.zone()).collect();
     if nodes.values().any(begins) || lost_zones.len() > 1 {
         return Vec::new();

@@ -26,12 +26,12 @@ use crate::model::{
 /// tasks that delete expired items.
 const TTL_SWITCH_MS: u64 = 1_000;
 
-/// One change of the catalog.
+/// One change that the DynamoDB table controller makes to the catalog.
 #[derive(Debug, Clone, PartialEq)]
 pub enum TableChange {
-    /// Replaces the table's catalog record with this one.
+    /// Replaces the table's catalog record with the given record.
     Replace(Box<TableRecord>),
-    /// The table is gone, but this record and these partitions stay for its streams.
+    /// The table is deleted, but this table record and these partitions stay, so that its streams remain readable.
     KeepStreams(Box<TableRecord>, Vec<Stored<PartitionRecord>>),
     /// Removes the table's catalog record.
     Remove,
@@ -41,15 +41,15 @@ pub enum TableChange {
     RemovePartition(Stored<PartitionRecord>),
 }
 
-/// The changes to make to a table, atomically.
+/// The catalog changes that the controller has decided on for one DynamoDB table. They are committed atomically.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct TableDecision {
-    /// The changes; none when there is nothing to do.
+    /// The catalog changes for the table; empty when there is nothing to do.
     pub changes: Vec<TableChange>,
 }
 
 impl TableDecision {
-    /// Whether there is nothing to do.
+    /// Whether the decision changes nothing in the catalog.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty()
@@ -62,8 +62,8 @@ impl TableDecision {
         changes.any(|change| matches!(change, TableChange::Place(_)))
     }
 
-    /// The changes as a transaction, which is not made unless the table, the partitions and the counter are as they were
-    /// read.
+    /// Builds the catalog transaction for the decided changes. It commits only if the table, its partitions and the id counter are
+    /// unchanged since they were read.
     pub fn txn(&self, table: &Stored<TableRecord>, counter: Option<&Stored<IdCounter>>) -> Txn {
         let mut txn = Txn::new();
         let mut numbers = counter.map(|c| c.record.clone()).unwrap_or_default();
@@ -136,7 +136,7 @@ pub fn decide_table(
     }
 }
 
-/// The working state while one table's next changes are decided.
+/// The controller's working state while it decides one DynamoDB table's next catalog changes.
 struct Step<'a> {
     table: &'a Stored<TableRecord>,
     partitions: &'a [Stored<PartitionRecord>],
@@ -254,7 +254,7 @@ impl Step<'_> {
         of_index(self.partitions, index).next().is_some()
     }
 
-    /// Whether all partitions of the table or the index serve. Creates them if none exist.
+    /// Whether all partitions of the table or index are serving. If it has no partitions yet, this places new ones on nodes.
     fn serves_or_place(&mut self, index: IndexNumber, throughput: &Throughput) -> bool {
         if self.has_partitions(index) {
             let mut all = of_index(self.partitions, index);

@@ -9,7 +9,8 @@ use quorate_dynamo_store::MemberId;
 
 use crate::model::{Global, TableRecord};
 
-/// The RPC that asks another region about a table name before a replica is added or deleted there. Returns [`Polled`].
+/// The RPC that asks another region for its facts about a table name, before a global table's replica is added or deleted there.
+/// Returns [`Polled`].
 pub(crate) const POLL: &str = "dynamodb.global.look";
 /// The gossip RPC: takes a [`Visit`], and returns [`Visited`].
 pub(super) const VISIT: &str = "dynamodb.global.visit";
@@ -21,7 +22,7 @@ pub(super) const ASK: &str = "dynamodb.global.ask";
 pub(crate) struct Polled {
     pub(crate) has_table: bool,
     pub(crate) is_protected: bool,
-    /// The regions that the answering region is linked to.
+    /// The names of the regions to which the answering region has links.
     pub(crate) neighbours: Vec<String>,
 }
 
@@ -29,13 +30,14 @@ pub(crate) struct Polled {
 pub(super) struct Address {
     pub(super) from: MemberId,
     pub(super) to: MemberId,
-    /// The name of the receiver's table.
+    /// The name of the global table's replica in the receiving region.
     pub(super) table: String,
 }
 
 /// A gossip request: the receiver's address, and the sender's table record.
 pub(super) type Visit = (Address, AsJson<TableRecord>);
-/// The reply to a gossip request. None if the region does not have that replica.
+/// The reply to a gossip request: the receiver's global table state, and its replication progress if known. None if the receiving
+/// region does not have the addressed replica.
 pub(super) type Visited = Option<(AsJson<Global>, Option<ReplicationProgress>)>;
 
 /// Sends a catalog record as JSON. Records omit empty fields, which the RPC encoding does not support.

@@ -1,4 +1,4 @@
-//! This region's tables and its links to other regions, as one node reaches them.
+//! A node's access, for global table replication, to its region's tables and to the links to other regions.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

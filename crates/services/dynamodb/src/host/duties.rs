@@ -48,16 +48,16 @@ const BACKFILL_OUTBOX_MAX: u64 = 2_000;
 /// Why a partition leader's background task failed. It is retried at the next poll.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DutyError {
-    /// Another replica leads, or the partition has no quorum.
+    /// The partition refused the background task's command: another replica leads it, or it has no quorum.
     #[error("{0:?}")]
     Refused(Refusal),
     /// Another partition did not answer.
     #[error(transparent)]
     Route(#[from] RouteError),
-    /// The catalog did not take the change.
+    /// The background task could not read or update the catalog.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
-    /// The store failed.
+    /// The node's local store of partitions failed.
     #[error(transparent)]
     Store(#[from] quorate_dynamo_store::StoreError),
 }
@@ -76,7 +76,7 @@ pub(crate) struct LeaderContext {
     pub(crate) catalog: Catalog,
     /// The RPC client for the region's other partitions.
     pub(crate) calls: Arc<PartitionCalls>,
-    /// The client for other regions' partitions.
+    /// The client for the partitions of global tables in other regions.
     pub(crate) region: Arc<Region>,
     /// The replicas on this node.
     pub(crate) replicas: Arc<Replicas>,
@@ -245,8 +245,8 @@ impl Duties {
     }
 }
 
-/// Whether the partition's indexes or TTL setting differ from the table's. They are compared once for each table revision and each
-/// Raft term, because another leader may have applied an older table record.
+/// Whether the partition's indexes or TTL setting differ from those in its table's record. The comparison runs once for each table
+/// revision and Raft term, because another leader may have applied an older table record.
 fn describes(
     replica: &Replica,
     term: u64,
@@ -298,7 +298,7 @@ struct Work {
 }
 
 impl Work {
-    /// The work that is due, if any.
+    /// Collects the background work that a partition's leader must do; none if nothing is due.
     fn due(
         replica: &Replica,
         record: &PartitionRecord,
@@ -333,7 +333,7 @@ impl Work {
             splits::reason(record, replica, &stats, split_bytes)
         };
         let any = [reports, describes, feeds, expires, locked, splits.is_some()].contains(&true);
-        // Clone the records only if there is work, since most polls find none.
+        // Clone the table and partition records only if there is work to do, since most polls find none.
         (any || !backfills.is_empty()).then(|| Work {
             reports,
             describes,

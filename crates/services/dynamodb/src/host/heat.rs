@@ -29,7 +29,7 @@ const SIDE_PERCENT_MIN: usize = 25;
 /// The request rates above which a partition is split.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HeatLimits {
-    /// Read units a second.
+    /// The read capacity units per second above which a partition is split.
     pub reads: u64,
     /// Write units a second.
     pub writes: u64,
@@ -107,7 +107,7 @@ impl Heat {
         self.sample(halves, position);
     }
 
-    /// Notes a write of so many bytes.
+    /// Counts a write of this size in the replica's load. `position` is called only if the request is sampled.
     pub(crate) fn note_write(&self, bytes: u64, position: impl FnOnce() -> Option<u64>) {
         let units = bytes.div_ceil(1_024).max(1);
         self.writes.fetch_add(units, Ordering::Relaxed);
@@ -154,7 +154,7 @@ impl Heat {
         (windows.began, windows.half_reads, windows.writes) = (now, half_reads, writes);
     }
 
-    /// The load of the last seconds.
+    /// The replica's read and write capacity units per second, over the last few seconds.
     pub(crate) fn rates(&self) -> Rates {
         self.windows.lock().expect("no holder panics").rates
     }
@@ -182,7 +182,7 @@ impl Heat {
 /// The point at which to split a hot partition, according to the sampled hash positions of its requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cut {
-    /// There are too few samples.
+    /// There are too few sampled requests to choose a split point.
     Unknown,
     /// Nearly all requests go to one position, and an item collection cannot be split.
     Useless,
@@ -190,7 +190,7 @@ pub(crate) enum Cut {
     At(u64),
 }
 
-/// Where a partition of this range is cut so that each side has about half of the load.
+/// Chooses the hash position at which to split a hot partition, so that each half gets about half of the sampled requests.
 pub(crate) fn decide_cut(positions: Vec<u64>, range: HashRange) -> Cut {
     let mut positions = positions;
     positions.retain(|position| range.contains(*position));

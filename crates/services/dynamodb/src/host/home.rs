@@ -18,7 +18,7 @@ use quorate_consensus::{GroupError, Voter};
 
 use crate::model::HomeId;
 
-/// The action to take when a data folder is opened.
+/// The decision about the id of a node's DynamoDB data folder, made when that folder is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Opening {
     /// The folder is intact, and keeps its id.
@@ -61,10 +61,11 @@ pub fn leave_alone(folder: &Path, cipher: &Cipher, own: &Voter) -> Result<(), Gr
     quorate_consensus::leave_alone(&log_folder(folder), cipher, own)
 }
 
-/// Opens the folder; it gets a new id if part of it was lost. Blocks.
+/// Opens a node's DynamoDB data folder, and returns its id. The folder gets a new id if its item store or its Raft log was lost.
+/// Blocks.
 ///
 /// # Errors
-/// When it cannot be read or written.
+/// When the folder cannot be read or written.
 pub(crate) fn open(folder: &Path) -> io::Result<HomeId> {
     let name = folder.join("home");
     let items = items_folder(folder);

@@ -15,7 +15,7 @@ pub(crate) const ITEMS_FORMAT: u32 = 4;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Scope {
     All,
-    /// Only the partitions of these tables.
+    /// The reconcile pass covers only the partitions of these tables.
     Tables(BTreeSet<String>),
 }
 
@@ -74,7 +74,7 @@ impl Known {
         homes.all(|home| home.is_some_and(|home| home.record.items_format >= format))
     }
 
-    /// The record of a partition.
+    /// The cached catalog record of the partition with this number.
     pub(crate) fn partition(&self, number: PartitionNumber) -> Option<&PartitionRecord> {
         let stored = self.partitions.get(&number.record_id())?;
         Some(&stored.record)

@@ -51,9 +51,9 @@ pub(crate) fn fate(reply: &[u8]) -> io::Result<CommandOutcome> {
 /// A split that this node has applied. The right half has its data, and its Raft group must be started.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SplitDone {
-    /// The original partition.
+    /// The partition that was split. It keeps the left half of its hash range.
     pub left: PartitionNumber,
-    /// The new partition.
+    /// The partition that the split created for the right half of the hash range.
     pub right: PartitionNumber,
     /// The left half's voters at the split's log entry. Every replica of the right half starts with this membership.
     pub voters: Vec<Voter>,
@@ -64,7 +64,7 @@ pub struct SplitDone {
 pub(crate) struct Wakeups {
     /// Splits that were applied.
     pub(crate) splits: mpsc::UnboundedSender<SplitDone>,
-    /// Notified when a partition has queued GSI updates.
+    /// Notified when one of the node's partitions has queued GSI updates to send.
     pub(crate) work: Arc<Notify>,
 }
 

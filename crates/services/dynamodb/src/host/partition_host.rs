@@ -1,4 +1,4 @@
-//! All replicas of one node: brings them up and takes them down as the catalog says.
+//! Manages one node's replicas of DynamoDB partitions: starts and removes them as the catalog says.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -36,7 +36,7 @@ use crate::routing::{PartitionCalls, Routes};
 
 /// The longest interval between polls of the catalog and of the partitions led here.
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// With more partitions than this, polls are rarer. Writes and changes of the catalog still cause one at once.
+/// A node with more DynamoDB partitions than this polls them less often. Writes and catalog changes still trigger a poll at once.
 const MANY_PARTITIONS: usize = 200;
 /// The retry delay for registering this node's data folder in the catalog.
 const REGISTER_RETRY: Duration = Duration::from_millis(200);
@@ -60,25 +60,25 @@ pub struct HostConfig {
     pub stream_retention: Duration,
     /// Whether the node has an archive, the object storage for backups.
     pub has_archive: bool,
-    /// The node's metrics.
+    /// The recorder of the node's metrics.
     pub recorder: Recorder,
 }
 
 /// Why a node cannot hold partitions.
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
-    /// The items cannot be read.
+    /// The node's store of DynamoDB items cannot be read.
     #[error("the items of this node cannot be opened: {0}")]
     Store(#[from] StoreError),
-    /// The log cannot be read.
+    /// The Raft log of the node's partitions cannot be read.
     #[error("the log of this node's partitions cannot be opened: {0}")]
     Log(#[from] GroupError),
-    /// The folder cannot be read or written.
+    /// The node's DynamoDB data folder cannot be read or written.
     #[error("the folder of this node's partitions cannot be opened: {0}")]
     Folder(#[from] std::io::Error),
 }
 
-/// The replicas of one node.
+/// The manager of one node's replicas of DynamoDB partitions, with their item store and Raft groups.
 pub struct PartitionHost {
     pub(crate) config: HostConfig,
     pub(crate) catalog: Catalog,
@@ -99,7 +99,7 @@ pub struct PartitionHost {
 }
 
 impl PartitionHost {
-    /// Opens the node's items and log. No replica runs before `run`.
+    /// Opens the node's DynamoDB item store and Raft log. No partition replica runs before `run` is called.
     ///
     /// # Errors
     /// When the item store or the log cannot be read.

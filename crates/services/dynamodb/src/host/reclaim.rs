@@ -8,7 +8,8 @@ use tokio::time::{Instant, sleep};
 use quorate_dynamo_store::Store;
 
 const POLL_EVERY: Duration = Duration::from_secs(5);
-/// A compaction is followed by a pause this many times as long, which bounds its share of the disk and the processor.
+/// After compacting the item store, the node pauses for this many times the compaction's duration. That bounds compaction's share
+/// of disk and CPU.
 const REST_FACTOR: u32 = 10;
 /// The backoff after a rewrite that failed or lacked disk space.
 const RETRY: Duration = Duration::from_secs(300);

@@ -1,8 +1,9 @@
-//! Removing replicas that no record names any more: of tables that were deleted, perhaps while this node was down.
+//! Removes this node's replicas of partitions that no catalog record names any more, such as those of a table deleted while the
+//! node was down.
 //!
-//! Invariant: nothing is removed on the word of this node's catalog view alone. The view may be behind the logs of the partitions:
-//! a split is applied here before its record is seen here, and a replica that forgets what it voted for and wrote down can
-//! cost the group an acknowledged write.
+//! Invariant: the local catalog view alone never justifies a removal. It may lag behind the partitions' Raft logs: this node
+//! applies a split before it sees the split's record. A replica that forgets its votes and log entries can make its group lose an
+//! acknowledged write.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -67,12 +67,12 @@ pub(crate) struct Replica {
     fenced: Mutex<HashSet<(PartitionNumber, u32)>>,
 }
 
-/// A cached check that a leader's index definitions match the table's.
+/// The cached result of a partition leader's check that its index definitions match those in the table's catalog record.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Described {
-    /// The leader's term.
+    /// The Raft term in which the leader checked its index definitions.
     pub(crate) term: u64,
-    /// The table's revision.
+    /// The revision of the table's catalog record against which the index definitions were checked.
     pub(crate) revision: Revision,
     /// When the cached check expires; none if it holds for the whole term.
     pub(crate) until: Option<Instant>,
@@ -107,7 +107,7 @@ impl Replica {
         }
     }
 
-    /// Handles a request.
+    /// Executes a request to this replica of a partition, such as a read or a write.
     pub(crate) async fn answer(self: &Arc<Self>, op: Op) -> Result<Answer, Refusal> {
         match op {
             Op::Get {
@@ -224,7 +224,7 @@ impl Replica {
         Ok(Answer::Drawn(buckets.draw(index, side, draw, now_ms)))
     }
 
-    /// This replica's progress and, on the leader, that of its followers.
+    /// The status of this partition replica, with its Raft log progress and, on the leader, that of the followers.
     pub(crate) fn count(&self) -> Counted {
         let progress = self.group.progress();
         let node = |id: VoterId| self.node_of(Some(id));
@@ -287,7 +287,7 @@ impl Replica {
         Some(self.group.member(voter?)?.node)
     }
 
-    /// Reads the state at the requested consistency level.
+    /// Runs `read` on this replica's copy of the partition, with strong or eventual consistency as requested.
     pub(super) async fn read<T>(
         &self,
         freshness: Freshness,

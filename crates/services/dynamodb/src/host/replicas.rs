@@ -17,7 +17,7 @@ pub(crate) struct Replicas {
 }
 
 impl Replicas {
-    /// The replica of that partition, when it runs here.
+    /// This node's replica of the DynamoDB partition `number`, if it is running.
     pub(crate) fn get(&self, number: PartitionNumber) -> Option<Arc<Replica>> {
         let running = self.running.read().expect("no holder panics");
         running.get(&number).cloned()

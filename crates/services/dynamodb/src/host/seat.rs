@@ -1,4 +1,4 @@
-//! A replica as the leader of a partition of a global table.
+//! The cross-region work of a replica that leads a partition of a global table.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -27,7 +27,8 @@ use crate::model::{PartitionRecord, TableRecord, TableStatus};
 pub(crate) struct SeatState {
     /// The name of the replica's table.
     table: OnceLock<String>,
-    /// Whether a task is updating the partition's global table configuration, and whether one is replicating to other regions.
+    /// Whether a task is updating the partition's global table configuration. `sends` says whether one is replicating to other
+    /// regions.
     plans: AtomicBool,
     sends: AtomicBool,
     pub(super) progress: Progress,
@@ -61,7 +62,7 @@ impl Replica {
 }
 
 impl Seat {
-    /// Handles a request that concerns other regions.
+    /// Handles a request to a global table's partition that involves other regions, such as their replication messages.
     pub(super) async fn answer(self, op: Op) -> Result<Answer, Refusal> {
         self.replica.lead().await?;
         let read = match op {
@@ -115,7 +116,8 @@ impl Seat {
     pub(super) fn poll(self, table: &Stored<TableRecord>, wakeup: &Arc<Notify>) {
         let plan = match &table.record.global {
             Some(global) => global.group.plan(),
-            // A table that is being deleted stays closed to writes.
+            // A deleted replica has left its global table. Keep the partition's last replication configuration, so that it stays
+            // closed to writes.
             None if table.record.status == TableStatus::Deleting => return,
             None => Plan::default(),
         };

@@ -17,7 +17,8 @@ pub(crate) const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) enum Settled {
     /// The Raft command was applied, or there was nothing to do.
     Done,
-    /// The Raft command was not applied; the write must be evaluated again.
+    /// The Raft command was not applied, because the term or the indexes changed after it was evaluated. The write must be
+    /// evaluated again.
     Again,
     /// The Raft command was not applied, because the partition's state does not allow it.
     Refused,

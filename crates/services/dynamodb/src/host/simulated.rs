@@ -29,7 +29,7 @@ pub fn machine(
 /// Why a replica did not do what it was asked for. Only after `Unknown` may it have been done.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Refused {
-    /// Another replica leads.
+    /// This replica is not the partition's leader.
     NotLeader,
     /// The key is in another partition.
     Elsewhere,
@@ -69,7 +69,8 @@ impl SoleReplica {
     /// Wraps a partition whose Raft group is already running.
     #[must_use]
     pub fn new(number: PartitionNumber, partition: Partition, group: HostedGroup) -> SoleReplica {
-        // The flag for a replica that joined late affects only eventually consistent reads, which are not simulated.
+        // Pass false for whether the replica joined its group late. That flag affects only eventually consistent reads, which are
+        // not simulated.
         let replica = Arc::new(Replica::new(number, partition, group, false));
         SoleReplica { replica }
     }
@@ -102,7 +103,7 @@ impl SoleReplica {
         }
     }
 
-    /// Makes one write.
+    /// Writes one item through the partition's Raft group.
     ///
     /// # Errors
     /// If the replica refuses the write, or the outcome is unknown.
@@ -130,7 +131,7 @@ impl SoleReplica {
         planned.map_err(|e| Refused::Unavailable(e.to_string()))
     }
 
-    /// Splits the partition, if it still holds that position.
+    /// Splits the partition at the hash position in `plan`. Does nothing if its range already ends before that position.
     ///
     /// # Errors
     /// If the split was refused, or its outcome is unknown.

@@ -36,7 +36,7 @@ const INDIVISIBLE_FOR: Duration = Duration::from_secs(300);
 pub(crate) enum Reason {
     /// The partition is too large.
     Size,
-    /// Its request load is too high.
+    /// The partition's request load is too high.
     Heat,
 }
 
@@ -71,7 +71,7 @@ fn is_hopeless(found: &Mutex<Option<Instant>>) -> bool {
     found.is_some_and(|at| at.elapsed() < INDIVISIBLE_FOR)
 }
 
-/// Takes the next steps of a split.
+/// Starts or resumes the split of a partition that this node leads.
 pub(crate) async fn drive(
     reach: &LeaderContext,
     replica: &Arc<Replica>,

@@ -18,13 +18,13 @@ use crate::model::{PartitionNumber, PartitionRecord};
 
 /// How long a split's new partition waits for its intended leader to take over. After that, this node leads it.
 const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(600);
-/// The timeout for this node to become the leader of a split's right half.
+/// The timeout for this node to become the leader of the new partition that a split created.
 const OWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout for asking the intended leader of a split's new partition to start an election.
 const ASK_TIMEOUT: Duration = Duration::from_millis(200);
 /// The time allowed for an election before it is requested again.
 const ELECTION_TIME: Duration = Duration::from_millis(150);
-/// The polling interval.
+/// The polling interval while a split's new partition waits for a leader.
 const POLL_PAUSE: Duration = Duration::from_millis(5);
 /// The most log entries by which a replica may lag, and still be chosen to lead a split's right half.
 const BEHIND_MAX: u64 = 64;

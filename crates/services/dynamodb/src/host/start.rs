@@ -1,4 +1,4 @@
-//! Starts a replica with the state and the log that it has to begin with.
+//! Starts a DynamoDB partition's replica on this node, with the right initial state and Raft log.
 
 use std::sync::Arc;
 
@@ -100,7 +100,7 @@ impl PartitionHost {
         Ok(())
     }
 
-    /// Starts the right half of a split that was applied here.
+    /// Starts the replica of the new (right) partition, after this node has applied a partition split.
     pub(super) async fn start_right_half(&self, done: SplitDone) {
         let Some(left) = self.replicas.get(done.left) else {
             return;
@@ -153,7 +153,7 @@ fn create_founder(
 
 /// How a partition's replicas were created, which determines where its log starts.
 enum Beginning {
-    /// All replicas were created together, empty.
+    /// All of the partition's replicas were created together, and start empty.
     Empty(Origin),
     /// The replicas were created with the state from a split or a bulk load.
     Split(Origin),

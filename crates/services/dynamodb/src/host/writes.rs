@@ -22,10 +22,10 @@ pub(crate) const EVALUATIONS_MAX: usize = 4;
 const DRAIN_PAUSE: Duration = Duration::from_millis(1);
 
 impl Replica {
-    /// Makes one write.
+    /// Writes one item: evaluates the operation, proposes its effect to the Raft group, and waits for the outcome.
     ///
-    /// Writes of one item are pipelined. The next is evaluated on this one's expected image, in the same term, as soon as this
-    /// command is queued. So they share fsyncs, as writes of different items do.
+    /// Writes of one item are pipelined. Once this write's command is queued, the next is evaluated on the item that it will
+    /// produce, within the same Raft term. So they share fsyncs, as writes of different items do.
     pub(crate) async fn write(
         self: &Arc<Self>,
         op: &WriteOp,
@@ -62,8 +62,8 @@ impl Replica {
                     self.drain(&[key]).await?;
                     continue;
                 }
-                // The refusal depends on an uncommitted earlier write to the item. Commit an empty command behind that write before
-                // replying.
+                // This write was rejected on the basis of an earlier write to the item that is not yet committed. Commit an empty
+                // Raft command after that write, and only then reply.
                 Err(e) if on_expected => {
                     changes_nothing = true;
                     let settling = self.submit(term, &[], ())?;
@@ -121,7 +121,7 @@ impl Replica {
         )))
     }
 
-    /// The key of what is written.
+    /// The storage key of the item that this operation writes.
     pub(crate) fn key(&self, op: &WriteOp) -> Result<ItemKey, Refusal> {
         self.partition.key(op.key()).map_err(unread)
     }
@@ -132,8 +132,8 @@ impl Replica {
         latch.map_err(|e| Refusal::Unavailable(e.to_string()))
     }
 
-    /// Queues a Raft command that was evaluated in `term`. `held` guards the key, and is dropped once the outcome is known, even if
-    /// no caller waits for it.
+    /// Queues a Raft command that was evaluated in the Raft term `term`. `held` is a guard on the item's key. It is dropped once
+    /// the command's outcome is known, even if no caller waits for that.
     pub(crate) fn submit<T: Send + 'static>(
         self: &Arc<Self>,
         term: u64,
@@ -150,7 +150,7 @@ impl Replica {
                 Err(GroupError::Unavailable(why)) => Err(Refusal::Unknown(why)),
             };
             let unknown = matches!(settled, Err(Refusal::Unknown(_)));
-            // The caller may have gone away.
+            // Ignore a send error: the caller may have stopped waiting for the outcome.
             let _ = sender.send(settled);
             if unknown {
                 replica.wait_out(term).await;
@@ -187,7 +187,7 @@ impl Replica {
         }
     }
 
-    /// Waits until all that this replica appended in `term` is applied, or the term is over.
+    /// Waits until every Raft entry that this replica appended in `term` is applied, or until it no longer leads in that term.
     async fn wait_out(&self, term: u64) {
         loop {
             let leadership = self.group.leadership();

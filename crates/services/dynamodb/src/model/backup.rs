@@ -51,7 +51,7 @@ pub(crate) struct Base {
     pub(crate) log: Range<u64>,
 }
 
-/// The end of a backup's archived change log.
+/// The position and time up to which a DynamoDB backup's change log is archived.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LogEnd {
     /// For each partition, the sequence number of the next change to archive.
@@ -60,7 +60,7 @@ pub(crate) struct LogEnd {
     pub(crate) settled_ms: u64,
 }
 
-/// A backup's base backups and change log in the archive.
+/// The archived files of a DynamoDB backup: its full copies of the items (base backups), and its change log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Chain {
     /// How many base backups were begun. Only the last one can still be completed and used.
@@ -102,7 +102,7 @@ pub struct Backup {
     pub(crate) tap: TapId,
     /// The kind of backup.
     pub kind: BackupKind,
-    /// Its lifecycle state.
+    /// The DynamoDB backup's lifecycle state.
     pub state: BackupState,
     /// The backup's point in time; for a continuous backup, the earliest. None until every partition captures changes for it.
     #[serde(rename = "moment")]
@@ -200,22 +200,22 @@ pub struct BackupPoint {
 /// The source of the initial items of a table that is being created.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Filling {
-    /// From a backup.
+    /// The table's initial items are restored from a backup.
     Restore {
-        /// The backup and the point in time.
+        /// The backup to restore the table from, and the point in time within it.
         from: BackupPoint,
         /// Whether this is a PITR restore, from a continuous backup.
         to_point_in_time: bool,
-        /// Why the last attempt failed. The table can be deleted then.
+        /// Why the last attempt to restore the table's items failed. While this is set, the table can be deleted.
         trouble: Option<String>,
         /// For disaster recovery: the table's stream and continuous backup, which are re-enabled only after the restore so that
         /// they do not capture its writes.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         resumes: Option<Resumed>,
     },
-    /// From the import with this id.
+    /// The table's initial items come from the import with this id.
     Import(String),
-    /// From the other regions of its global table.
+    /// The table's initial items are copied from the other regions of its global table.
     Replica,
 }
 

@@ -18,7 +18,7 @@ pub struct ContributorInsights {
 pub struct Ranking {
     /// Whether it ranks whole keys, and not partition keys.
     pub has_sort_key: bool,
-    /// Whether it counts throttled requests, and not capacity units.
+    /// Whether the ranking counts throttled requests rather than consumed capacity units.
     pub is_throttled: bool,
 }
 

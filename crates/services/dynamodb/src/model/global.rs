@@ -38,7 +38,7 @@ struct Terms {
     overrides: Overrides,
 }
 
-/// A global table, seen from one region.
+/// One region's copy of a DynamoDB global table's membership and settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Global {
     name: String,
@@ -49,12 +49,12 @@ pub struct Global {
     /// The version of this regional replica's setting overrides that was last applied to its table. The table may have been changed
     /// directly since.
     applied: Edition,
-    /// AWS's `DisassociationProtectionEnabled`, of this replica alone.
+    /// AWS's `DisassociationProtectionEnabled` setting. It applies only to this region's replica of the global table.
     pub(crate) is_protected: bool,
 }
 
 impl Global {
-    /// A global table whose only member so far is this table.
+    /// Creates the state of a new global table, whose only regional replica so far is `table`.
     pub(crate) fn begin(
         name: &str,
         table: &TableRecord,
@@ -217,7 +217,8 @@ impl TableRecord {
             .filter(|global| global.group.own == member)
     }
 
-    /// Builds the table record for another region's replica, if that replica is still being created.
+    /// Builds the table record for the global table's replica `member` in another region. None unless that replica is still being
+    /// created.
     pub(crate) fn replica(&self, member: MemberId, now: UnixMillis) -> Option<TableRecord> {
         let mut global = self.global.clone()?;
         global

@@ -1,4 +1,4 @@
-//! Numbers that nodes know tables, indexes and partitions by. A name can be used again; a number never is.
+//! The internal numbers by which nodes identify DynamoDB tables, indexes and partitions. Unlike a name, a number is never reused.
 
 use std::fmt;
 

@@ -63,7 +63,7 @@ pub struct Move {
     pub joins: NodeId,
     /// The id of the data folder in which the new replica is created.
     pub home: HomeId,
-    /// The move's stage.
+    /// The stage that the replica's move has reached.
     pub stage: MoveStage,
 }
 
@@ -74,7 +74,7 @@ pub enum ReplicaRole {
     None,
     /// The node runs one of the group's initial replicas.
     Founds,
-    /// The node runs a replica that joined later, from another replica's state.
+    /// The node runs a replica that joined the Raft group after its creation, and gets its initial state from another replica.
     Joins,
     /// The node has lost its replica's data. It must not run the replica until the Raft group has removed it from the voters.
     Waits,

@@ -106,13 +106,13 @@ pub struct PartitionRecord {
     /// The partition's initial replicas, if they have changed since.
     #[serde(default)]
     pub founders: Vec<NodeId>,
-    /// The replicas that joined later, from another replica's snapshot.
+    /// The nodes whose replicas joined the partition after its creation, and started from another replica's snapshot.
     #[serde(default)]
     pub joined: BTreeSet<NodeId>,
     /// The replica move in progress, if any.
     #[serde(default)]
     pub moving: Option<Move>,
-    /// The partitions that are being bulk-loaded on this partition's nodes, and that will replace it.
+    /// The new partitions that a bulk load is creating on this partition's nodes. They replace this partition once they are loaded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub successors: Vec<PartitionNumber>,
     /// For a GSI that was bulk-loaded into an existing table: the number that its rows are stored under, in place of the table's.
@@ -131,7 +131,8 @@ impl PartitionRecord {
         }
     }
 
-    /// The nodes that should be the voters of the partition's Raft group.
+    /// The nodes that should currently be the voters of the partition's Raft group. During a replica move, that depends on the
+    /// move's stage.
     #[must_use]
     pub fn wanted(&self) -> Vec<NodeId> {
         let Some(moving) = &self.moving else {
@@ -166,7 +167,7 @@ impl PartitionRecord {
         self.successors.iter().copied().chain(right)
     }
 
-    /// The node's role for this partition, given that its data folder's id is `home`.
+    /// The role that this node's replica has in the partition's Raft group, given that the node's data folder has the id `home`.
     #[must_use]
     pub fn role_of(&self, node: &NodeId, home: HomeId) -> ReplicaRole {
         if let Some(moving) = self.moving.as_ref().filter(|m| m.joins == *node) {
@@ -187,7 +188,7 @@ impl PartitionRecord {
         }
     }
 
-    /// The partition's record after the current stage of its replica move has completed; none without a move.
+    /// Returns the partition's record with its replica move advanced past the current stage. None if no replica is being moved.
     #[must_use]
     pub fn moved_on(&self) -> Option<PartitionRecord> {
         let moving = self.moving.as_ref()?;

@@ -87,11 +87,11 @@ pub struct KeyElement {
 /// The attributes that an index projects, besides its own keys and the table's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Projection {
-    /// No further attributes.
+    /// The index projects only the key attributes.
     KeysOnly,
-    /// These attributes.
+    /// The index projects these attributes, besides the keys.
     Include(Vec<String>),
-    /// All attributes.
+    /// The index projects all of an item's attributes.
     All,
 }
 
@@ -133,7 +133,7 @@ pub struct GlobalIndex {
 /// AWS's `BillingMode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Billing {
-    /// Capacity units are reserved, and enforced.
+    /// The table has provisioned capacity units, and Quorate enforces them.
     Provisioned,
     /// On-demand billing.
     PayPerRequest,
@@ -152,7 +152,7 @@ pub struct Throughput {
     pub decreased_at: Option<UnixMillis>,
     /// How often the provisioned throughput was lowered on the day of `decreased_at` (UTC).
     pub decreases_today: u32,
-    /// `OnDemandThroughput.MaxReadRequestUnits`.
+    /// The limit on on-demand read units per second, `OnDemandThroughput.MaxReadRequestUnits`.
     pub on_demand_read_max: Option<u64>,
     /// `OnDemandThroughput.MaxWriteRequestUnits`.
     pub on_demand_write_max: Option<u64>,
@@ -165,9 +165,9 @@ pub struct Throughput {
 /// AWS's `TableClass`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableClass {
-    /// `STANDARD`.
+    /// The table class `STANDARD`.
     Standard,
-    /// `STANDARD_INFREQUENT_ACCESS`.
+    /// The table class `STANDARD_INFREQUENT_ACCESS`.
     InfrequentAccess,
 }
 
@@ -176,7 +176,7 @@ pub enum TableClass {
 pub enum TtlStatus {
     /// TTL is being enabled.
     Enabling,
-    /// Expired items are deleted.
+    /// TTL is enabled, so expired items are deleted.
     Enabled,
     /// TTL is being disabled.
     Disabling,
@@ -206,19 +206,19 @@ pub struct TableRecord {
     pub status: TableStatus,
     /// When the table's creation was requested.
     pub created_at: UnixMillis,
-    /// Every attribute that a key names.
+    /// The definitions of all attributes that the table or one of its indexes uses as a key.
     pub attributes: Vec<AttributeDefinition>,
     /// The table's primary key schema.
     pub keys: Vec<KeyElement>,
     /// Its local indexes.
     pub local_indexes: Vec<LocalIndex>,
-    /// Its global indexes.
+    /// The table's global secondary indexes.
     pub global_indexes: Vec<GlobalIndex>,
     /// The last number given to an index of this table.
     pub last_index: IndexNumber,
     /// The table's billing mode.
     pub billing: Billing,
-    /// When billing last became on demand.
+    /// When the table last switched to on-demand billing.
     pub on_demand_since: Option<UnixMillis>,
     /// The table's throughput settings.
     pub throughput: Throughput,

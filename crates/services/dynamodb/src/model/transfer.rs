@@ -48,7 +48,7 @@ pub(crate) enum Way {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Export {
-    /// The backup and point in time to export. An incremental export has the changes before that time.
+    /// The backup from which the table is exported, and the point in time. An incremental export has the changes before that time.
     pub(crate) of: BackupPoint,
     pub(crate) increment: Option<Increment>,
     pub(crate) encoding: Encoding,
@@ -97,7 +97,7 @@ impl Transfer {
         format!("{}/{}/{id}", self.table_arn, self.word())
     }
 
-    /// The key of a file of an export.
+    /// The S3 object key for one of an export's files.
     pub(crate) fn key(&self, file: &str) -> String {
         match self
             .place

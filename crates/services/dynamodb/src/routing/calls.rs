@@ -15,7 +15,7 @@ use crate::routing::eventual::Eventual;
 use crate::routing::routes::{PartitionRoute, Routes, TableRoute, Target};
 use crate::routing::silent::Silent;
 
-/// The timeout for finding a leader.
+/// How long a request keeps looking for its partition's Raft leader.
 const LEADER_WAIT: Duration = Duration::from_secs(5);
 /// Longest wait for the answer to a write: longer than a leader waits for its quorum.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -33,7 +33,7 @@ const ELECTION_PAUSE: Duration = Duration::from_millis(25);
 /// Why a partition did not answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RouteError {
-    /// There is no such table, index or partition.
+    /// The table, index or partition that the request addresses does not exist.
     #[error("the partition is gone")]
     Gone,
     /// The partition has split, and no longer covers the requested hash range.
@@ -77,7 +77,7 @@ pub(crate) struct Position {
     pub(crate) position: u64,
 }
 
-/// The destination of a request.
+/// The address of the DynamoDB partition that a request is sent to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Destination {
     /// The partition that owns this hash position.
@@ -120,7 +120,7 @@ impl PartitionCalls {
         self.routes.table(name)
     }
 
-    /// The routes of the table with this name. Fails if the name belongs to a recreated table with another number.
+    /// The routing entry of the table with this name and number. Fails if the table is gone, or was recreated under another number.
     pub(crate) fn numbered(
         &self,
         name: &str,

@@ -20,12 +20,12 @@ const FRESH_INDEX_WAIT: Duration = Duration::from_secs(2);
 /// The replica selection policy for eventually consistent reads.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum EventualReads {
-    /// Any replica, however stale.
+    /// Any replica serves an eventually consistent read, however stale it is.
     #[default]
     Any,
-    /// Any replica, but the leader for data that was just written through this process.
+    /// Any replica serves an eventually consistent read, but the leader serves data that was just written through this process.
     Near,
-    /// The leader, as long as it answers.
+    /// The partition's leader serves eventually consistent reads, as long as it answers.
     Leader,
     /// Read from the leader, and from a GSI only after it has caught up with its table. Test suites for DynamoDB Local rely on
     /// that.

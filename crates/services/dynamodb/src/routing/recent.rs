@@ -16,7 +16,8 @@ const RECENT_FOR: Duration = Duration::from_millis(200);
 /// The number of slots in the hash table of recent writes, which takes 32 KiB.
 const SLOTS: usize = 4096;
 
-/// Identifies the data that a recent write has touched, so that reads of it can be sent to the leader.
+/// The scope of a recent write, as this process records it. Reads within that scope are sent to the partition's leader, so that
+/// they see the write.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Mark {
     /// The items at one hash position.
@@ -60,7 +61,7 @@ impl Recent {
         u64::try_from(self.began.elapsed().as_millis()).map_or(u64::MAX, |ms| ms + 1)
     }
 
-    /// Notes that a write was acknowledged.
+    /// Records that a write to the data that `mark` identifies has just been acknowledged.
     pub(super) fn note(&self, mark: Mark) {
         self.slots[mark.slot()].store(self.now(), Ordering::Relaxed);
     }

@@ -18,13 +18,13 @@ const READS_IN_A_ROW: usize = 16;
 /// A replica's node and RPC address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
-    /// The node.
+    /// The node that hosts the partition's replica.
     pub node: NodeId,
     /// The node's RPC address.
     pub address: SocketAddr,
 }
 
-/// A partition and what is known of its replicas.
+/// The routing entry of one DynamoDB partition: its hash range, its replicas, and its presumed leader.
 #[derive(Debug)]
 pub struct PartitionRoute {
     /// The partition's number.
@@ -70,7 +70,7 @@ impl PartitionRoute {
     }
 }
 
-/// A table and its partitions.
+/// The routing entry of one DynamoDB table: its catalog record, and the partitions of the table and its GSIs.
 #[derive(Debug, Clone)]
 pub struct TableRoute {
     /// The table's catalog record.
@@ -98,7 +98,7 @@ impl TableRoute {
         partitions.get(at).filter(|p| p.range.contains(position))
     }
 
-    /// All partitions of the table or index, in the order of their positions.
+    /// All partitions of the table or of one GSI, in the order of their hash ranges.
     #[must_use]
     pub fn all(&self, index: IndexNumber) -> &[Arc<PartitionRoute>] {
         self.partitions.get(&index).map_or(&[], Vec::as_slice)
@@ -126,7 +126,7 @@ pub struct Routes {
 }
 
 impl Routes {
-    /// Routes over a catalog's view.
+    /// Creates a DynamoDB routing table that is built from this catalog view.
     #[must_use]
     pub fn new(view: View) -> Routes {
         Routes {
@@ -143,7 +143,7 @@ impl Routes {
         self.read(|state| state.tables.get(name).cloned())
     }
 
-    /// The partition of that number.
+    /// The routing entry of the partition with this number.
     ///
     /// # Errors
     /// As `table`.

@@ -8,7 +8,7 @@ use quorate_base::NodeId;
 
 use crate::routing::routes::Target;
 
-/// How long a node that did not answer is asked last. Then one read tries it again.
+/// For this long after a node failed to answer, eventually consistent reads try its replicas last. Then one read tries it again.
 const SILENT_FOR: Duration = Duration::from_secs(2);
 
 /// The nodes that did not answer, and when.

@@ -22,7 +22,7 @@ pub(crate) struct Bucket {
 }
 
 impl Bucket {
-    /// A full bucket.
+    /// Creates a token bucket that starts full.
     pub(crate) fn full(limit: Limit, now_ms: u64) -> Bucket {
         Bucket {
             limit,

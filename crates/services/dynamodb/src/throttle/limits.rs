@@ -1,7 +1,7 @@
-//! A gateway's side of throttling: the capacity that it has drawn and not yet used.
+//! A gateway's side of DynamoDB throttling: the capacity units that it has drawn from tables' token buckets, and not yet used.
 //!
-//! A request is admitted while capacity is left, and charged when its cost is known. Any excess is paid at the next draw. If the
-//! bucket does not respond, throttling fails open: a limit must not cause an outage.
+//! A request is admitted while such units are left, and charged when its cost is known. Any overdraft is paid at the next draw. If
+//! the token bucket does not respond, requests are admitted: a throughput limit must not cause an outage.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -80,8 +80,8 @@ impl State {
 }
 
 impl Limits {
-    /// Whether a request is admitted under this limit. `estimate` thousandths of units are taken for it at once, so that
-    /// concurrent requests do not all find the same units.
+    /// Whether a request is admitted under this throughput limit. `estimate` is its expected cost, in thousandths of a capacity
+    /// unit. That is deducted at once, so that concurrent requests cannot all spend the same units.
     pub(crate) async fn admit(
         &self,
         calls: &PartitionCalls,

@@ -1,4 +1,4 @@
-//! Reads a member's state from the catalog, and updates its record.
+//! Reads a cache node's assignment from the catalog, and updates the cache's record.
 
 use quorate_control::{CatalogError, Stored, Txn, retry};
 
@@ -51,7 +51,7 @@ impl MemberId {
 }
 
 impl AgentHost {
-    /// The cache nodes that the catalog assigns to this host.
+    /// Lists the cache nodes that the catalog assigns to this Quorate node.
     pub(crate) fn placed(&self) -> Result<Vec<MemberId>, CatalogError> {
         let mut placed = Vec::new();
         for cache in self.catalog.view().table::<Cache>()?.iter() {

@@ -1,4 +1,4 @@
-//! Reconciles one cluster member's view of the cluster with the catalog's record.
+//! Reconciles one cache node's Redis Cluster configuration with the cache's record in the catalog.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -66,7 +66,7 @@ pub(crate) enum Reconciled {
 enum Raised {
     /// The other shards' primaries elected the replica, so it is primary already.
     WonVote,
-    /// The replica raised its epoch by itself, without a vote. It still has to take over.
+    /// The replica raised its Redis Cluster epoch without an election. It still has to take over as the shard's primary.
     ToTakeOver,
 }
 
@@ -182,8 +182,8 @@ impl Member {
             ClusterStep::SetEpoch(epoch) => client.set_config_epoch(epoch).await?,
             ClusterStep::Meet(at) => client.meet(at, bus_port(at.port())).await?,
             ClusterStep::Forget(node) => {
-                // Forget a node only if the cached catalog record is current. Gossip may know a new node first, and `CLUSTER
-                // FORGET` would ban it for a minute.
+                // Send `CLUSTER FORGET` only if the cached catalog record is current. Cluster gossip may announce a new node before
+                // the catalog view does, and forgetting it would ban it for a minute.
                 if self.has_newest_topology(cache).await? {
                     client.forget(&node).await?;
                 }
@@ -363,8 +363,9 @@ impl Member {
     }
 }
 
-/// Whether the engine serves clients, and sees every slot on a responsive primary. A starting engine waits two seconds, in case
-/// it was replaced. The second check is needed because, as at ElastiCache, engines keep serving while some slots are uncovered.
+/// Whether the Redis Cluster server accepts clients, and sees a responsive primary for every slot. A starting server refuses
+/// clients for two seconds, in case it was replaced. The slots are checked because servers keep serving while some slots are
+/// uncovered, as at ElastiCache.
 async fn serves_all(client: &RedisClient) -> Result<bool, StepError> {
     let info: String = client.ask(&["CLUSTER", "INFO"]).await?;
     let says = |wanted: &str| info.lines().any(|line| line.trim() == wanted);

@@ -53,7 +53,7 @@ impl DeathWatch {
         self.ended.is_some_and(|at| at.elapsed() < ALERT_FOR)
     }
 
-    /// Waits until the primary may have died.
+    /// Waits for a sign that the cache replica's primary may have died, such as its idle connection closing.
     pub(crate) async fn stirred(&mut self) {
         if self.is_alert() && !self.primary_dead {
             return sleep(ALERT_EVERY).await;

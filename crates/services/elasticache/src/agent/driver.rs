@@ -18,7 +18,7 @@ pub(crate) enum StepError {
     /// An operation on the engine or its folder failed.
     #[error(transparent)]
     Engine(#[from] EngineError),
-    /// A catalog operation failed.
+    /// A catalog operation failed during a cache node's reconcile step.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     /// Restoring the cache's initial snapshot failed.

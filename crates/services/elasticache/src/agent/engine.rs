@@ -1,4 +1,4 @@
-//! A member's running engine, whichever it is.
+//! A cache node's running server, whether it is Redis, Valkey or Memcached.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -31,7 +31,7 @@ pub(crate) fn priority(promotable: bool) -> &'static str {
 pub(crate) enum Server {
     /// Redis or Valkey.
     Redis(Box<RunningRedis>),
-    /// Memcached.
+    /// A running Memcached server.
     Memcached(Box<RunningMemcached>),
 }
 
@@ -104,7 +104,7 @@ impl Engine {
         self.moved = None;
     }
 
-    /// The server, unless it is a Memcached.
+    /// The running Redis or Valkey server; none for Memcached.
     pub(crate) fn redis(&self) -> Option<&RunningRedis> {
         match &self.server {
             Server::Redis(redis) => Some(redis),

@@ -59,7 +59,7 @@ impl Member {
         Ok(pauses.then(|| failing.why.clone()))
     }
 
-    /// Takes note of an engine that did not start, and tells users once.
+    /// Records that the cache server failed to start, and increases the retry backoff. Users are notified once, by an event.
     pub(crate) async fn note_failure(
         &mut self,
         cache: &Stored<Cache>,

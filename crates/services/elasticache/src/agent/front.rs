@@ -27,7 +27,7 @@ pub(crate) struct OpenFront {
     pub(crate) settling: Option<Settling>,
 }
 
-/// The settings from the catalog that configure an engine's front proxy.
+/// The settings from the catalog for the proxy that runs in front of a cache node's server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Terms {
     pub(crate) transit: Transit,
@@ -45,7 +45,7 @@ pub(crate) fn inner_tls(cache: &Cache) -> RedisTls {
 }
 
 impl Member {
-    /// Whether an engine that starts now needs a proxy (front) on its client port.
+    /// Whether a cache server that starts with the cache's current settings needs Quorate's proxy (the front) on its client port.
     pub(crate) fn needs_front(&self, cache: &Cache) -> Result<bool, StepError> {
         let settings = &cache.settings;
         Ok(settings.transit() == Transit::Preferred
@@ -78,8 +78,8 @@ impl Member {
         };
         let terms = self.terms(cache)?;
         let tls = inner_tls(&cache.record);
-        // Durability also needs the proxy before the engine, but is not checked here: enabling it restarts the engine, which then
-        // gets the proxy.
+        // A cache with synchronous durability also needs the proxy in front of its engine. That is not checked here: enabling
+        // durability restarts the engine, which then starts with the proxy.
         let is_wanted = engine.front.is_some()
             || engine.tls != tls
             || terms.transit == Transit::Preferred

@@ -53,16 +53,16 @@ pub struct AgentConfig {
     pub endpoint_names: Vec<String>,
     /// The folder that holds the data of this host's cache nodes.
     pub folder: PathBuf,
-    /// Whether this node runs its zone's Sentinels.
+    /// Whether this node runs the Redis Sentinels of its zone.
     pub sentinels: bool,
 }
 
 /// The Redis, Valkey and Memcached installations found on the host.
 #[derive(Debug, Clone, Default)]
 pub struct Installs {
-    /// Redis and Valkey.
+    /// The Redis and Valkey installations on the host.
     pub redis: Vec<RedisInstall>,
-    /// Memcached.
+    /// The Memcached installations on the host.
     pub memcached: Vec<MemcachedInstall>,
 }
 
@@ -325,7 +325,7 @@ impl AgentHost {
         }
     }
 
-    /// Forgets what a Sentinel said of a cache.
+    /// Discards the cached view that a local Sentinel had of this cache's primary.
     pub(crate) fn forget_election(&self, cache: &str) {
         if self.elections().remove(cache).is_some() {
             self.observe_elections();

@@ -150,8 +150,8 @@ impl Member {
         if is_checked && recorded.as_ref() == Some(&fit) {
             return Ok(());
         }
-        // Remove lagging replicas from the catalog's in-sync set before adding any. This catalog write also invalidates any that is
-        // still in flight from before this agent restarted.
+        // Remove lagging replicas from the catalog's in-sync set before adding new ones. This conditional write also makes any
+        // earlier one fail that is still in flight from before this agent restarted.
         let kept = &fit & recorded.as_ref().unwrap_or(&shard.in_sync.replicas);
         if recorded.as_ref() != Some(&kept) && !self.record_in_sync(cache, shard, &kept).await? {
             return Ok(());
@@ -173,7 +173,8 @@ impl Member {
         Ok(())
     }
 
-    /// The replicas that are in `trusted`, or report a complete append-only file and a live replication link.
+    /// Filters `replicas` down to those with a complete append-only file and a live replication link. Those in `trusted` pass
+    /// without being queried.
     async fn with_whole_logs(
         &self,
         cache: &Cache,

@@ -153,7 +153,7 @@ pub struct CacheLogs {
 }
 
 impl CacheLogs {
-    /// Creates the log reader for this node.
+    /// Creates the reader of the engine logs and slow logs of this host's cache nodes.
     pub fn new(host: Arc<AgentHost>) -> CacheLogs {
         CacheLogs {
             host,

@@ -11,7 +11,7 @@ use quorate_engines::EngineError;
 const FORMAT: &str = "quorate-cache-member";
 const VERSION: u32 = 1;
 
-/// The state that a cache node keeps in its folder's `member.json`: its incarnation, its port, and whether its data is complete.
+/// The content of `member.json` in a cache node's folder: its incarnation, its port, and whether its data on disk is complete.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Marker {
     format: String,
@@ -26,8 +26,8 @@ pub(crate) struct Marker {
     /// In cluster mode: the newest cluster epoch whose writes the engine had when it stopped.
     #[serde(default)]
     pub(crate) has_epoch: u64,
-    /// The disk's timeline when the data was marked as complete (`is_whole`). The timeline changes when the disk is rolled back,
-    /// which voids that mark.
+    /// The id of the disk's timeline when `is_whole` was written. A rollback of the disk starts a new timeline, and `is_whole` then
+    /// no longer counts.
     #[serde(default)]
     pub(crate) disk_timeline: u64,
 }

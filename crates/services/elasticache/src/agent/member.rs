@@ -44,7 +44,7 @@ pub(crate) struct Member {
     pub(crate) encrypted_folder: EncryptedFolder,
     /// The snapshot that is being taken of this member.
     pub(crate) taking: Option<Taking>,
-    /// How often restoring this member's initial snapshot has failed.
+    /// The number of failed attempts to restore the snapshot that this cache node starts from.
     pub(crate) restore_failures: u32,
     /// The failed start attempts since an engine last ran.
     pub(crate) failing: Option<Failing>,
@@ -68,7 +68,7 @@ pub(crate) struct Member {
     pub(crate) cluster: ClusterNotes,
     pub(crate) death_watch: DeathWatch,
     pub(crate) measured: Measured,
-    /// Notified when a Sentinel of this node names another primary.
+    /// Notified when a Redis Sentinel on this host announces a new primary.
     pub(crate) turns: watch::Receiver<()>,
 }
 
@@ -358,8 +358,8 @@ impl Member {
         };
         // Keep the proxy on the client port open during the shutdown, while a primary waits for its replicas to catch up.
         let ended = engine.end().await;
-        // Acknowledged writes that the server lacked at its start are still missing, unless it has resynced since. A clean shutdown
-        // does not change that.
+        // If the server started without some acknowledged writes, and has not resynced since, its data stays incomplete even after
+        // a clean shutdown.
         let is_whole = engine.is_whole && (ended == ExitKind::Stopped || engine.durable.is_some());
         let has_epoch = engine.has_epoch;
         self.drop_engine();

@@ -179,7 +179,7 @@ pub(crate) async fn save(socket: &Path, target: &Path) -> io::Result<()> {
     let mut keys = BufWriter::new(File::create(&listing).await?);
     let mut listed = BufReader::new(File::open(&listing).await?).lines();
     tokio::fs::remove_file(&listing).await?;
-    // Unlike a walk along the LRU lists, one through the hash table misses no item that clients use meanwhile.
+    // List the keys by walking Memcached's hash table. A walk along its LRU lists would miss items that clients access meanwhile.
     let mut line = loop {
         match server.ask("lru_crawler metadump hash").await? {
             line if line.starts_with("BUSY") => sleep(BUSY_PAUSE).await,

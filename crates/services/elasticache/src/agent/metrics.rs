@@ -237,7 +237,7 @@ impl Reading {
         self.0.get(field).copied()
     }
 
-    /// The sum of those of these fields that the engine has.
+    /// Sums the cache server's statistics with these names, skipping those that it lacks. None if it has none of them.
     fn sum(&self, fields: &[&str]) -> Option<f64> {
         fields
             .iter()

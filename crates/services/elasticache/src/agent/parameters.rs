@@ -1,4 +1,4 @@
-//! Gives a running engine its parameters and accounts, and records how far it has taken them.
+//! Applies a cache's parameters and user accounts to a running cache server, and records in the catalog which are in effect.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,8 @@ use crate::model::{Cache, Member as MemberRecord, ParametersApplied, settings_di
 use crate::offerings::Directive;
 
 impl Member {
-    /// Gives the engine the present settings and accounts. Returns a sentence about those that it refuses.
+    /// Applies the cache's current parameters and user accounts to its server. Returns a message about those that the server
+    /// refuses.
     pub(super) async fn apply(
         &mut self,
         stored: &Stored<Cache>,
@@ -100,7 +101,7 @@ impl Member {
 }
 
 impl Engine {
-    /// Sets the directives that have changed and that a running Redis takes.
+    /// Applies to a running Redis server the configuration directives that have changed and need no restart.
     async fn give(&mut self, directives: Vec<Directive>) {
         let Server::Redis(redis) = &self.server else {
             return;

@@ -98,8 +98,8 @@ impl Member {
         }
         // As at AWS, a new shard gets the Redis functions of an old one. Clients call them there from its first key on.
         step.from.share_functions(&target.client).await?;
-        // A slot that the destination already owns has no keys left here: an earlier migration was interrupted before its last
-        // step.
+        // If the destination already owns a slot, the source has none of its keys left. An earlier migration was interrupted before
+        // its last step, so only finish that.
         let (given, ours): (Vec<u16>, Vec<u16>) =
             slots.iter().partition(|slot| there.has_slot(**slot));
         step.from.set_slots(&given, SlotOrder::Node(to)).await?;

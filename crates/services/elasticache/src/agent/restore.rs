@@ -37,7 +37,7 @@ pub(crate) enum RestoreError {
 }
 
 impl RestoreError {
-    /// Whether another attempt would end the same way.
+    /// Whether the error is permanent, so that retrying the snapshot's restore would fail too.
     fn is_final(&self) -> bool {
         matches!(
             self,

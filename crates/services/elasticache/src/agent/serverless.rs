@@ -55,7 +55,7 @@ impl Member {
         })
     }
 
-    /// Has a replica of a cache with an ECPU limit draw on its primary's budget.
+    /// Makes a serverless cache's replica charge its ECPUs to its primary's budget, if the cache has an ECPU limit.
     pub(crate) fn share_budget(&mut self, cache: &Cache, shard: &Shard) -> Result<(), EngineError> {
         let Some(open) = self
             .engine

@@ -27,7 +27,7 @@ const NODE_WAIT: Duration = Duration::from_secs(2);
 /// would be back before a failover could finish.
 const SUSPECT_WAIT: Duration = Duration::from_millis(500);
 const SUSPECT_FOR: Duration = Duration::from_secs(8);
-/// How long another replica, or the catalog, may take to answer.
+/// The timeout for a reply from another cache replica or from the catalog, while deciding about an unresponsive primary.
 pub(super) const ANSWER_WAIT: Duration = Duration::from_millis(500);
 
 /// The evidence that an unresponsive cache server is dead rather than busy.

@@ -221,7 +221,7 @@ struct Server {
     client: RedisClient,
     /// The socket of a Memcached, whose items are read one by one.
     memcached: Option<PathBuf>,
-    /// Whether the catalog record names this server as the primary.
+    /// Whether the catalog names this cache server as its shard's primary.
     leads: bool,
     rdb: PathBuf,
     /// The path of the hard link that preserves the server's RDB file for the snapshot.
@@ -247,7 +247,7 @@ impl Server {
         Ok(stored?)
     }
 
-    /// Whether the server has the shard's current data.
+    /// Whether this cache server has its shard's current data, so that a snapshot may be taken from it.
     fn is_fit(&self, info: &ServerInfo) -> bool {
         let whole = match &info.replica {
             Some(replica) => !self.leads && replica.linked && !replica.copying,
@@ -290,8 +290,8 @@ impl Server {
         self.is_fit(&info).then_some(()).ok_or(TakeError::NotWhole)
     }
 
-    /// Starts a background save once the server has current data. Returns the server's run id, and the identity of the previous
-    /// RDB file.
+    /// Waits until the Redis server has its shard's current data, and starts a background save. Returns the server's run id, and
+    /// the inode and modification time of its previous RDB file.
     async fn begin(&self) -> Result<(String, Option<Identity>), TakeError> {
         let mut unfit_since = Instant::now();
         loop {
@@ -303,7 +303,8 @@ impl Server {
             }
             if self.is_fit(&info) && !info.saving {
                 let before = identity(&self.rdb)?;
-                // Use the connection of the last query, so that the command reaches the same process or fails.
+                // Send the save command over the same connection as the `INFO` above. It then reaches the server process that was
+                // just checked, or fails.
                 match self.client.background_save().await {
                     Ok(()) => return Ok((info.run_id, before)),
                     Err(e) if e.to_string().contains("in progress") => {}
@@ -315,7 +316,7 @@ impl Server {
     }
 }
 
-/// Inode and time of a file.
+/// A file's inode number, and its modification time in seconds and nanoseconds.
 type Identity = (u64, i64, i64);
 
 /// Distinguishes an RDB file from its replacement: a server writes a new file and renames it.

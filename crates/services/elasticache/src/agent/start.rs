@@ -92,7 +92,7 @@ impl Member {
             Err(error) => Err(error),
         };
         if started.is_err() {
-            // The server failed to start and served no client, so its data is as complete as before.
+            // The server failed to start and served no client. So record its data on disk as being as complete as it was before.
             self.note_end(is_whole, has_epoch)?;
         }
         match started {
@@ -144,7 +144,8 @@ impl Member {
         opened
     }
 
-    /// Starts the engine, without those parameters that it refuses: what it is able to do differs from host to host.
+    /// Starts the cache engine, and leaves out any parameters that it refuses. The supported parameters differ between the hosts'
+    /// engine versions.
     async fn start_with(
         &self,
         cache: &Cache,

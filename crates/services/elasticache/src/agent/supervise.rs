@@ -1,4 +1,4 @@
-//! Supervision of a healthy member: reconciles its settings, accounts and record, and reports its status.
+//! Supervises a healthy cache node: reconciles its settings, its ACL users and its catalog record, and reports its status.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -41,7 +41,7 @@ impl Member {
             .as_ref()
             .filter(|e| e.durable.is_some() && e.is_whole)
         {
-            // Mark the data on disk as complete already while the server runs, since its append-only file survives a crash.
+            // Mark the data on disk as complete while the server is still running, because its append-only file survives a crash.
             self.note_end(true, engine.has_epoch)?;
         }
         let mut joins = false;
@@ -78,7 +78,8 @@ impl Member {
         };
         self.send_report(shard, state, detail);
         self.report_metrics(cache, shard).await;
-        // Cluster elections and a serverless cache's memory use can only be detected by polling.
+        // Keep polling often in cluster mode and for a serverless cache. Only polling detects a Redis Cluster election, or a change
+        // in memory use.
         let needs_polls =
             cache.record.settings.cluster_mode || cache.record.settings.is_serverless();
         let is_linked = self

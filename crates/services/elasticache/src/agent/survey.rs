@@ -57,7 +57,7 @@ impl AgentHost {
         })
     }
 
-    /// A replica's state and offset.
+    /// Queries the replica at this address for the state of its data and its replication offset.
     async fn ask_replica(
         &self,
         cache: &Cache,
@@ -69,7 +69,7 @@ impl AgentHost {
                 Ok(Ok(info)) => match info.replica {
                     Some(link) if link.was_linked => (CopyState::Intact, info.offset),
                     Some(_) => (CopyState::Lost, info.offset),
-                    // This server is not a replica any more: it has just been promoted, and is no candidate for the election.
+                    // This server has just been promoted to primary. It is no candidate in the election, so its offset counts as 0.
                     None => (CopyState::Intact, 0),
                 },
                 Ok(Err(_)) => (state_of_port(at).await, 0),

@@ -21,7 +21,8 @@ pub(super) const COMMAND_METRICS: [(&str, &str); 12] = [
     ("EvalBasedCmds", "scripting"),
 ];
 
-/// The totals of calls under each metric's name, and of their microseconds under `NAMELatency`.
+/// Reads a Redis server's cumulative command statistics, grouped into AWS's metrics. Each metric has its call count under its name,
+/// and its microseconds under that name plus `Latency`.
 pub(super) async fn command_totals(
     client: &RedisClient,
 ) -> Result<BTreeMap<String, f64>, EngineError> {

@@ -70,7 +70,7 @@ pub(crate) fn users_revision(view: &View, cache: &Cache) -> Result<Option<Revisi
     Ok(newest)
 }
 
-/// The stored users of a cache's user group.
+/// Reads the catalog records of the users in a cache's user group.
 pub(crate) fn users(view: &View, cache: &Cache) -> Result<Vec<User>, CatalogError> {
     let ids = user_ids(view, cache)?.into_iter();
     let stored = ids.filter_map(|id| view.read::<User>(&id).transpose());

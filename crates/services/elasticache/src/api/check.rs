@@ -84,7 +84,7 @@ pub(crate) fn word<'a>(params: &Params<'a>, name: &str, words: &[&str]) -> Resul
     }
 }
 
-/// `Port`.
+/// Reads and validates the request parameter `Port`.
 pub(crate) fn port(params: &Params<'_>) -> Result<Option<u16>> {
     number(params, "Port", PORTS)
 }

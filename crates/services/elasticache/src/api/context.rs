@@ -9,7 +9,7 @@ use crate::api::region::ElastiCacheRegion;
 use crate::api::{ElastiCacheError, Kind, Result};
 use crate::model::Settings;
 
-/// One request to one region.
+/// The context of one ElastiCache request: its region, account, action and parameters.
 #[derive(Clone)]
 pub(crate) struct Context<'a> {
     pub(crate) region: &'a ElastiCacheRegion,
@@ -40,7 +40,7 @@ impl Context<'_> {
         Ok(self.catalog().commit(txn).await?)
     }
 
-    /// Writes a new record that refers to no other.
+    /// Inserts a new catalog record, and fails if its id is taken. It is only for records that depend on no other record.
     pub(crate) async fn insert<R: Record>(
         &self,
         id: &str,

@@ -23,13 +23,13 @@ const FIRST_VALKEY: &str = "7.2";
 /// A sort key: an engine and its version's numeric components.
 type VersionKey = (Engine, Vec<u64>);
 
-/// The engines that hosts report.
+/// The cache engine versions that the region's hosts have installed, and the features that their Quorate releases support.
 pub(crate) struct Engines {
     /// The zones in which each version of each engine can run.
     versions: BTreeMap<VersionKey, (String, BTreeSet<ZoneName>)>,
     zones_reported: BTreeSet<ZoneName>,
     sentinel_zones: BTreeSet<ZoneName>,
-    /// Whether every host's release can hide the CONFIG command from clients.
+    /// Whether every host runs a Quorate release that can hide Redis's CONFIG command from clients.
     all_hide_config: bool,
     all_have_fronts: bool,
     /// The memory size of each host; none for a host that does not report it.
@@ -76,7 +76,7 @@ impl Engines {
             .map(|(_, (version, _))| version.as_str())
     }
 
-    /// Families of parameter groups that hosts can run.
+    /// The cache parameter group families for which the region's hosts have an engine.
     pub(crate) fn families(&self) -> BTreeSet<String> {
         let of = |((engine, _), (version, _)): (&VersionKey, &(String, BTreeSet<ZoneName>))| {
             family_of(*engine, version)
@@ -222,8 +222,8 @@ impl Engines {
         )))
     }
 
-    /// Refuses settings that need a proxy in front of the cache server while any host runs an earlier release. That release would
-    /// drop the setting from the record.
+    /// Refuses a setting that needs a proxy in front of the cache server, while any host runs a Quorate release without such
+    /// proxies. That release would drop the setting from the cache's record.
     pub(crate) fn check_fronts(&self) -> Result<()> {
         if self.all_have_fronts {
             return Ok(());
@@ -266,7 +266,7 @@ pub(crate) fn check_reads(engine: Engine, version: &str, from: &Settings) -> Res
     )))
 }
 
-/// The engine of that name.
+/// Parses the request parameter `Engine`: `redis`, `valkey` or `memcached`, in any case.
 pub(crate) fn engine(name: &str) -> Result<Engine> {
     Engine::from_name(&name.to_ascii_lowercase()).ok_or_else(|| {
         ElastiCacheError::InvalidValue(format!(

@@ -67,7 +67,7 @@ const GROUPS: &[Row] = &[
     ], "C"),
     acted(&["NodeGroupCount", "NodeGroupsToRemove", "NodeGroupsToRetain", "ReshardingConfiguration"], "H"),
     acted(&["NodeGroupId"], "F"),
-    // AWS documents this parameter as unused.
+    // AWS documents `NodeGroupId` as unused in `ModifyReplicationGroup`.
     moot(&["NodeGroupId"], "M"),
     refused(&["PrimaryClusterId"], "C", "take a snapshot of that cluster and name it in SnapshotName"),
     text("ReplicationGroupDescription", "CM").in_response_as("Description"),

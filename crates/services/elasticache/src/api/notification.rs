@@ -24,7 +24,7 @@ const NAMES: [(&str, &str); 11] = [
 ];
 
 impl Settings {
-    /// The topic that gets the cache's events.
+    /// The ARN of the SNS topic that gets the cache's events; none if there is none, or it is inactive.
     pub fn active_topic(&self) -> Option<&str> {
         self.notification_topic_arn.as_deref().filter(|arn| {
             !arn.is_empty()

@@ -25,7 +25,7 @@ const SOURCES: [&str; 3] = ["user", "system", "engine-default"];
 pub(crate) struct FoundGroup {
     pub(crate) name: String,
     pub(crate) family: String,
-    /// None for a default group.
+    /// The parameter group's catalog record; none for a default group, which is not stored.
     pub(crate) stored: Option<Stored<ParameterGroup>>,
 }
 
@@ -66,7 +66,7 @@ impl FoundGroup {
         ))
     }
 
-    /// The stored group; the default ones can be neither changed nor deleted.
+    /// The parameter group's catalog record. Fails for a default group, which can be neither changed nor deleted.
     fn require_stored(self) -> Result<Stored<ParameterGroup>> {
         self.stored.ok_or_else(|| {
             ElastiCacheError::InvalidState(
@@ -285,7 +285,7 @@ async fn check_family(context: &Context<'_>, family: &str) -> Result<()> {
     ))
 }
 
-/// Each parameter of the group's family with its value and source.
+/// Lists each parameter of the group's family, with its value and its source: `user` or `system`.
 fn values(group: &FoundGroup) -> Vec<(&'static Parameter, String, &'static str)> {
     let settings = group.stored.as_ref().map(|stored| &stored.record.settings);
     let of = |parameter: &'static Parameter| {

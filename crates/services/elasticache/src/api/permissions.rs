@@ -230,7 +230,8 @@ fn with_keys(context: &Context<'_>, mut need: Need) -> Result<Need> {
     for (key, switch) in SWITCHES {
         need = need.key(key, params.boolean(switch)?.or(unset));
     }
-    // In the mode `preferred` a cache takes plain connections too.
+    // The condition key is false with `TransitEncryptionMode=preferred`, because the cache then accepts unencrypted connections
+    // too.
     let has_tls = params.boolean(m::TransitEncryptionEnabled)?.or(unset);
     let requires_tls = params
         .text(m::TransitEncryptionMode)

@@ -1,4 +1,4 @@
-//! A region as the API sees it.
+//! The ElastiCache API's access to one region.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -11,9 +11,9 @@ use quorate_wire::subnets::SubnetSource;
 pub struct ElastiCacheRegion {
     /// The region's name.
     pub name: RegionName,
-    /// Its zones, in the order of their letters.
+    /// The region's Availability Zones, in the order of their letters.
     pub zones: Vec<ZoneName>,
-    /// Its catalog.
+    /// The region's catalog.
     pub catalog: Catalog,
     /// When the default windows for backups and maintenance begin.
     pub window_hour: WindowHour,
@@ -27,6 +27,6 @@ pub struct ElastiCacheRegion {
     pub nearest_versions: bool,
     /// The allocator of endpoint ports.
     pub ports: Arc<dyn EndpointPorts>,
-    /// Whether clients reach the nodes' own addresses, which cluster mode needs.
+    /// Whether clients can reach cache nodes at their own addresses. Redis cluster mode needs that.
     pub cluster_mode: bool,
 }

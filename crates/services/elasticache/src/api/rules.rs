@@ -4,7 +4,7 @@ use quorate_wire::query_rules::Rule;
 
 use crate::api::model::{Op, member as m};
 
-/// The kinds of resources that ARNs have.
+/// The kinds of ElastiCache resource that an ARN can name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Cluster,

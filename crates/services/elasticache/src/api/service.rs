@@ -1,4 +1,4 @@
-//! The service as the gateway sees it.
+//! ElastiCache's implementation of the service interface that the gateway calls.
 
 use http::StatusCode;
 use quorate_base::RegionName;

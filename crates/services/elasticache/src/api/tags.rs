@@ -87,7 +87,7 @@ async fn resource(context: &Context<'_>) -> Result<(Kind, String)> {
 /// A change of tags; none for a request that only reads them.
 type Edit<'e> = Option<&'e (dyn Fn(&mut Vec<Tag>) -> Result<()> + Sync)>;
 
-/// Answers with the tags of the resource that the request names, after the edit.
+/// Applies `edit`, if there is one, to the tags of the resource that the request names. Returns the resulting tags as the response.
 async fn visit(context: &Context<'_>, edit: Edit<'_>) -> Reply {
     let (kind, id) = resource(context).await?;
     let is_default = id == "default" || id.starts_with("default.");

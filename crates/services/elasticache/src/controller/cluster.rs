@@ -1,4 +1,5 @@
-//! Caches with cluster mode: who leads when too few primaries are left to vote, and which slots move.
+//! Plans the changes of caches in cluster mode: promoting a replica when too few primaries are left for an election, and
+//! resharding.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use crate::model::{
     Cache, Desired, MemberNumber, MemberState, Order, Shard, ShardNumber, SlotRange,
 };
 
-/// The next change that a cache with cluster mode is due.
+/// Plans the next change that is due for a cache in cluster mode: a takeover, a resharding step, or a shard's removal.
 pub(crate) fn plan_cluster(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
     if !cache.settings.cluster_mode || cache.desired != Desired::Running {
@@ -24,7 +25,7 @@ pub(crate) fn plan_cluster(world: &World, stored: &Stored<Cache>) -> Option<Plan
         .or_else(|| plan_removal_of_shards(world, stored))
 }
 
-/// Designates the replica that takes a shard over without a vote, or withdraws that designation.
+/// Plans designating the replica that becomes a shard's primary without a Redis Cluster election, or withdrawing that designation.
 fn plan_takeover(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
     let shards = cache.topology.shards.keys();
@@ -91,7 +92,7 @@ fn plan_resharding(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     Some(change(world, stored, &record, &[], "slots will move"))
 }
 
-/// Removes the members of shards that have no slots left, and then the shards.
+/// Plans the removal of shards that resharding has emptied of hash slots: first their cache nodes, then the shards themselves.
 fn plan_removal_of_shards(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let mut record = stored.record.clone();
     let leaving = going(&record);

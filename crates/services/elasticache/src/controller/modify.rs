@@ -1,4 +1,4 @@
-//! Carries out what users ordered and changed, one step at a time.
+//! Plans the operations and modifications that users requested for a cache, one step at a time.
 
 use quorate_base::is_within_window;
 use quorate_control::{Plan, Stored};
@@ -13,8 +13,8 @@ use crate::model::{
     Cache, CacheKind, MemberNumber, Order, PendingChanges, ShardNumber, Status, Transit,
 };
 
-/// Plans the oldest pending operation, once the previous one is done and the members are healthy. In cluster mode, the members
-/// handle `TestFailover` themselves.
+/// Plans a cache's oldest queued operation, once the previous one is done and the cache's nodes are healthy. In cluster mode, the
+/// nodes handle `TestFailover` themselves.
 pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let mut record = stored.record.clone();
     let order = record.orders.first()?.clone();
@@ -60,7 +60,7 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         Order::TestFailover(number) if !record.settings.cluster_mode => {
             return plan_test_failover(world, stored, *number);
         }
-        // Other code executes these operations. Shards are removed only after their nodes have migrated the slots away.
+        // These queued operations are executed elsewhere. A shard is removed only after its nodes have migrated its slots away.
         Order::TestFailover(_) | Order::Snapshot { .. } | Order::RemoveShards(_) => return None,
     };
     record.orders.remove(0);

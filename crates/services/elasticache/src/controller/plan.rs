@@ -1,4 +1,4 @@
-//! Plans the next change that is due to one cache.
+//! The cache controller's choice of the next catalog change for one cache.
 
 use quorate_base::ZoneName;
 use quorate_control::{Endpoint, Plan, Stored, Txn};
@@ -15,7 +15,7 @@ use crate::decide::placement::decide_placement;
 use crate::decide::status::decide_status;
 use crate::events::add_event;
 use crate::model::{Cache, Desired, MemberNumber, Shard, ShardNumber};
-/// The first change that is due to a cache, if any is.
+/// Plans the highest-priority catalog change that a cache needs; none if it needs no change.
 pub(crate) fn plan_cache(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     if let Desired::Deleted { final_snapshot } = &stored.record.desired {
         return match final_snapshot {
@@ -56,7 +56,7 @@ pub(crate) fn plan_key_lock(
     Some(change(world, stored, &record, &[&message], &message))
 }
 
-/// Replaces the record and emits events.
+/// Builds a plan that replaces a cache's catalog record, and emits these events about the cache. `what` describes the change.
 pub(crate) fn change(
     world: &World,
     stored: &Stored<Cache>,
@@ -78,7 +78,7 @@ pub(crate) fn zones_beside(shard: &Shard, but: MemberNumber) -> Vec<ZoneName> {
     others.filter_map(|(_, member)| member.zone()).collect()
 }
 
-/// Assigns nodes to the members that have none.
+/// Places each of a cache's members that has no host yet on a Quorate node.
 fn plan_place(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
     let mut members = cache
@@ -186,7 +186,7 @@ fn plan_removal(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     })
 }
 
-/// Whether the endpoint belongs to the cache.
+/// Whether the endpoint with this catalog id belongs to the cache with this name.
 pub(crate) fn is_endpoint_of(endpoint: &str, cache: &str) -> bool {
     let rest = endpoint
         .strip_prefix("elasticache:")

@@ -13,8 +13,8 @@ use crate::model::{Cache, CacheKind, Member, MemberNumber, MemberState, Order, S
 /// node, which would come back empty anyway.
 const ONLY_NODE_REPLACE_AFTER_MS: u64 = 2_000;
 
-/// Moves one member off a node that has been down too long, or is leaving. A primary is not moved: Sentinel must replace it
-/// first, and without automatic failover nothing may.
+/// Plans moving one cache node off a host that has been down too long, or is being decommissioned. A primary is never moved. The
+/// Sentinels must first promote a replica, and without automatic failover the primary may not be replaced at all.
 pub(crate) fn plan_replacement(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
 
@@ -48,7 +48,7 @@ pub(crate) fn plan_replacement(world: &World, stored: &Stored<Cache>) -> Option<
     None
 }
 
-/// The first member that needs a new node.
+/// The first cache node of this shard that must move to another host, if any.
 fn lost_member(world: &World, cache: &Cache, shard: &Shard) -> Option<MemberNumber> {
     // A replacement replica syncs from the primary, so the primary must be up.
     let has_source = shard
@@ -59,7 +59,8 @@ fn lost_member(world: &World, cache: &Cache, shard: &Shard) -> Option<MemberNumb
     if !memcached && !has_source {
         return None;
     }
-    // Move members one at a time, so that clients and the primary always have other replicas.
+    // Move nodes off a host that is being decommissioned one at a time, and only while the cache is healthy. Clients and the
+    // primary then always have other replicas.
     let is_well = || unsettled(cache, &world.sights(cache)).is_empty();
     let replace_after_ms = match memcached && cache.settings.is_serverless() {
         true => ONLY_NODE_REPLACE_AFTER_MS,

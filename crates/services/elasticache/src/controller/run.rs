@@ -10,7 +10,7 @@ use crate::controller::plan::{plan_cache, plan_key_lock};
 use crate::controller::world::World;
 use crate::model::Cache;
 
-/// The longest polling intervals with and without caches.
+/// The cache controller's longest polling interval. `IDLE_POLL_EVERY` applies instead while the region has no caches.
 const POLL_EVERY: Duration = Duration::from_millis(250);
 const IDLE_POLL_EVERY: Duration = Duration::from_secs(5);
 

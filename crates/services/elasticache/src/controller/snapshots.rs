@@ -89,8 +89,8 @@ fn end(
     }
 }
 
-/// The cache once its snapshot is taken, or cannot be. A cache is not deleted if its final snapshot failed: its data would be
-/// lost.
+/// The cache's record after its pending snapshot has been `taken`, or has failed. If a final snapshot failed, the cache's deletion
+/// is cancelled, because its data would be lost.
 fn ended(cache: &Cache, taken: bool) -> Cache {
     let mut cache = cache.clone();
     match (&cache.desired, taken) {

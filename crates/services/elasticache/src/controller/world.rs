@@ -24,7 +24,7 @@ pub(crate) struct World {
     pub(crate) snapshots: Arc<Mirror<Snapshot>>,
     pub(crate) roster: Roster,
     hosts: BTreeMap<String, Host>,
-    /// The nodes that have Sentinels.
+    /// The ids of the nodes that run Redis Sentinels.
     sentinels: Vec<String>,
 }
 
@@ -106,7 +106,7 @@ impl World {
             || (shard.primary_member().is_some_and(is_awaited) && !is_confirmed)
     }
 
-    /// Whether an engine of a cluster knows slots that nobody serves.
+    /// Whether any server of this Redis cluster reports hash slots that no node serves.
     pub(crate) fn has_uncovered_slots(&self, cache: &Cache) -> bool {
         let shards = cache.topology.shards.keys();
         let mut reports = shards.flat_map(|number| self.reports(cache, *number).into_values());

@@ -60,7 +60,7 @@ pub struct ClusterFacts<'a> {
 /// A cluster member's next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClusterStep {
-    /// The engine was elected: record it as primary, at this epoch of the cluster.
+    /// This server has won a Redis Cluster election. Record it in the catalog as its shard's primary, at this configuration epoch.
     Elected(u64),
     /// Give the server its initial configuration epoch in the Redis Cluster.
     SetEpoch(u64),
@@ -72,7 +72,8 @@ pub enum ClusterStep {
     Follow(ClusterNodeId),
     /// Claim these unassigned hash slots.
     AddSlots(Vec<SlotRange>),
-    /// Claim these slots, which every other shard has given up, even if gossip still shows an owner.
+    /// Claim these hash slots, even if Redis Cluster's gossip still shows an owner. According to the catalog, every other shard has
+    /// given them up.
     TakeGiven(Vec<SlotRange>),
     /// Become primary without a vote.
     TakeOver,
@@ -80,16 +81,16 @@ pub enum ClusterStep {
     FailOver,
     /// Remove the user's `TestFailover` request from the catalog record, then become primary.
     TestFailover,
-    /// Migrate these slots, in this order, to the target node.
+    /// Migrate these hash slots, in this order, to another shard's primary.
     Move {
         /// The hash slots to migrate.
         slots: Vec<u16>,
-        /// The target node.
+        /// The Redis Cluster node id of the primary that receives the slots.
         to: ClusterNodeId,
         /// The target node's address.
         address: SocketAddr,
     },
-    /// Record that the shard has exactly its assigned slots.
+    /// Record in the catalog that the shard owns exactly these hash slots, the ones that resharding assigned to it.
     NoteSlots(Vec<SlotRange>),
 }
 
@@ -156,10 +157,10 @@ pub fn successor_of(shard: &Shard, own: MemberNumber, lead: ClusterLead) -> Opti
     successor.filter(|_| lead.epoch < shard.elected || !lead.has_slots)
 }
 
-/// The condition, if any, that a stopped Redis Cluster server must wait for before it starts.
+/// The reason why a stopped Redis Cluster server must not start yet; none if it may start.
 ///
-/// `leads` says that it would start as primary whatever the catalog says, as it may have taken over just before it exited. With
-/// incomplete data, it would then overwrite a complete copy.
+/// `leads` says that the server would start as a primary, whatever the catalog says. It may have taken over just before it exited.
+/// If its data is incomplete, it would then overwrite another server's complete copy.
 #[must_use]
 pub fn wait_to_start(
     shard: &Shard,
@@ -263,8 +264,8 @@ impl<'a> Picture<'a> {
         gone.map(|node| ClusterStep::Forget(node.id.clone()))
     }
 
-    /// Whether an unknown cluster node may be a member that has not told its address yet. Until it has, engines with TLS can show
-    /// port 0.
+    /// Whether a Redis Cluster node that the catalog does not list may be one of the cache's own nodes, whose address is not known
+    /// yet. With TLS, such a node can appear with port 0.
     fn may_be_joining(&self, node: &ClusterNode) -> bool {
         let is_unsure = |at: SocketAddr| self.facts.forming || at.port() == 0;
         node.address.is_some_and(is_unsure) && !node.suspected && !node.failed
@@ -278,7 +279,8 @@ impl<'a> Picture<'a> {
         found == Some(true)
     }
 
-    /// Whether an obsolete cluster node has been replaced: the shard to which its slots are assigned has a responsive primary.
+    /// Whether a Redis Cluster node that no longer belongs to the cache has been replaced. It has been if the shard to which the
+    /// catalog assigns its hash slots has a responsive primary.
     fn is_succeeded(&self, node: &ClusterNode) -> bool {
         let mut shards = self.facts.topology.shards.values();
         let owner = shards.find(|shard| {
@@ -300,7 +302,8 @@ impl<'a> Picture<'a> {
         if self.own.follows.as_ref() == Some(&leader.id) || leader.slots.is_empty() {
             return None;
         }
-        // Redis repoints replicas itself after an election. One that it has missed follows a node that is no longer primary.
+        // After an election, Redis points the shard's replicas at the new primary itself. A replica that it has missed still
+        // follows a node that is no longer a primary.
         let mut nodes = self.facts.nodes.iter();
         let followed = nodes.find(|node| self.own.follows.as_ref() == Some(&node.id));
         let idle = followed.is_none_or(|node| node.slots.is_empty());
@@ -308,7 +311,8 @@ impl<'a> Picture<'a> {
     }
 
     fn take_over(&self) -> Option<ClusterStep> {
-        // Recheck that the data is complete: the engine may have restarted and lost writes since it was designated.
+        // Take over only if this server's data is still complete. It may have restarted and lost writes since the controller
+        // designated it as the next primary.
         let named = self.shard.takeover == Some(self.me()) && self.facts.is_whole;
         // An in-sync replica of a durable shard may take over at once: even if the primary is back, it acknowledges nothing that
         // this replica lacks.
@@ -337,8 +341,8 @@ impl<'a> Picture<'a> {
 
     fn lead(&self) -> Option<ClusterStep> {
         if !self.own.leads {
-            // The catalog names this server as primary, but it runs as a replica. It was replaced, and its successor may have died
-            // before the catalog recorded that.
+            // The catalog names this server as the primary, but it runs as a replica. Another server replaced it, and may have died
+            // before the catalog recorded that failover.
             return self.take_over();
         }
         self.claim().or_else(|| self.reshard())
@@ -354,15 +358,16 @@ impl<'a> Picture<'a> {
         (!free.is_empty()).then_some(ClusterStep::AddSlots(free))
     }
 
-    /// Claims the slots that this shard lacks and that all other shards have given away.
+    /// Claims those hash slots that are assigned to this shard, that it does not own yet, and that all other shards have migrated
+    /// away.
     ///
     /// A migrated slot can end up without an owner. Its new primary may die before its replica learns of the slot, or may mistake
-    /// an older claim for a newer one.
+    /// an older claim on the slot for a newer one.
     fn take_given(&self, lacks: &[SlotRange]) -> Option<ClusterStep> {
         let shards = self.facts.topology.shards.iter();
         let others = shards.filter(|(number, _)| **number != self.facts.own.0);
-        // A shard drops a slot from its catalog record only after migrating it away. So a slot that no other shard records is free
-        // to claim.
+        // A shard removes a hash slot from its catalog record only after migrating it away. So this shard may claim any slot that
+        // no other shard's record lists.
         let given = without(lacks, others.flat_map(|(_, shard)| &shard.slots).copied());
         (!given.is_empty()).then_some(ClusterStep::TakeGiven(given))
     }
@@ -379,7 +384,8 @@ impl<'a> Picture<'a> {
         self.take_given(&lacks).or_else(|| self.give(&spare))
     }
 
-    /// Plans the migration of the next batch of these slots, all to one shard.
+    /// Plans migrating the next batch of the hash slots in `spare`, which this shard must give away. All slots of a batch go to one
+    /// shard.
     fn give(&self, spare: &[SlotRange]) -> Option<ClusterStep> {
         // A slot that is half migrated goes first: its keys are in two places.
         let open = self.own.migrating.iter().map(|(slot, _)| *slot);

@@ -1,4 +1,4 @@
-//! The schedule and retention of automated snapshots.
+//! Decides when a cache's automated snapshots are taken, and when they expire.
 
 use quorate_base::{UnixMillis, daily_window_began};
 
@@ -30,7 +30,7 @@ pub fn decide_daily(
         return None;
     }
     let minute: String = now.to_iso8601().chars().take(16).collect();
-    // AWS's form, as in `automatic.shop-2026-11-24-03-15`.
+    // Name the automated snapshot as AWS does, as in `automatic.shop-2026-11-24-03-15`.
     Some(format!(
         "automatic.{id}-{}",
         minute.replace(['T', ':'], "-")
@@ -46,9 +46,9 @@ pub enum Upkeep {
     Copy,
     /// The snapshot's data must be exported to a user's bucket.
     Export,
-    /// The snapshot's data must be removed, and then its record.
+    /// The snapshot's data must be deleted from the archive, and then its catalog record.
     Remove,
-    /// The snapshot is too old, or its cache is gone: it is to be removed.
+    /// The snapshot has expired, because it is past its retention or its cache is gone. It must be marked for deletion.
     Expire,
     /// The snapshot has failed, because its cache or the request to take it is gone.
     Abandon,
@@ -113,7 +113,8 @@ fn is_taken_of(cache: &Cache, name: &str) -> bool {
     last || cache.orders.iter().any(ordered)
 }
 
-/// The member that `SnapshottingClusterId` names, while it is one of a group without cluster mode.
+/// The cache node that `SnapshottingClusterId` selects for taking snapshots. None if the replication group has no such node, or is
+/// in cluster mode.
 #[must_use]
 pub fn chosen_for_snapshots(id: &str, cache: &Cache) -> Option<(ShardNumber, MemberNumber)> {
     let named = cache.settings.snapshotting_cluster.as_ref()?;

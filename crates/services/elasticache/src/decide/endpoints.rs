@@ -23,9 +23,9 @@ pub enum ObservedState {
     Away,
     /// The cache node's host is up, but its server does not answer.
     Down,
-    /// The engine answers, as a primary or as a standalone node.
+    /// The cache server answers, as a primary or as a standalone node.
     Leads,
-    /// The engine answers, as a replica.
+    /// The cache server answers, as a replica.
     Follows {
         /// Whether the replica's link to its primary is up.
         linked: bool,
@@ -36,7 +36,7 @@ pub enum ObservedState {
 pub type Sights = BTreeMap<(ShardNumber, MemberNumber), ObservedState>;
 
 impl ObservedState {
-    /// The state that a member's report indicates.
+    /// Derives a cache server's observed state from its agent's report.
     #[must_use]
     pub fn of(report: &MemberReport) -> ObservedState {
         match report.engine {
@@ -67,7 +67,7 @@ pub fn member_endpoint_id(cache: &str, shard: ShardNumber, member: MemberNumber)
     format!("elasticache:{cache}/{:04}/{:03}", shard.0, member.0)
 }
 
-/// The id of the endpoint that leads to a member: its own one, or the main one of a lone node.
+/// The id of the endpoint that routes to this cache node: its own endpoint, or the cache's main one for a standalone node.
 #[must_use]
 pub fn endpoint_id_of(
     id: &str,
@@ -203,7 +203,7 @@ fn writer(cache: &Cache) -> Option<SocketAddr> {
     serving(cache, shard.members.get(&shard.writer()?)?)
 }
 
-/// A member's address, if it should be serving.
+/// The address of a cache node's server, if both the cache and the node should be running.
 fn serving(cache: &Cache, member: &Member) -> Option<SocketAddr> {
     let wanted = cache.desired == Desired::Running && member.state == MemberState::Running;
     member.address.filter(|_| wanted)

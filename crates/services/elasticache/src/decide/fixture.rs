@@ -100,7 +100,7 @@ fn settings(engine: Engine, members: u16) -> Settings {
     }
 }
 
-/// A snapshot of a cache that is to be taken.
+/// A test record of a manual snapshot of this cache, which is yet to be taken.
 pub(crate) fn snapshot(cache: &Cache) -> Snapshot {
     Snapshot {
         cache: String::from("c"),

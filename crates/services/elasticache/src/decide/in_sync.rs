@@ -1,4 +1,4 @@
-//! Which replicas a durable shard's primary waits for.
+//! Decides which replicas are in sync in a cache with `Durability`. A shard's primary waits for their acknowledgements.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::model::{MemberNumber, MemberState, Shard};
 /// A replica that has acknowledged nothing for this many seconds is no longer waited for.
 const SILENT_S_MAX: u64 = 3;
 
-/// The replicas that get the primary's writes and confirm them.
+/// The shard's running replicas that are connected to the primary, and have acknowledged its writes recently.
 #[must_use]
 pub fn responsive(shard: &Shard, followers: &[Follower]) -> BTreeSet<MemberNumber> {
     let heard = followers.iter().filter(|f| f.silent_s < SILENT_S_MAX);

@@ -24,15 +24,16 @@ pub const CONTRADICTION_MAX_MS: u64 = 5_000;
 /// The inputs for deciding a member's next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberFacts {
-    /// Whether the member is being removed.
+    /// Whether this cache node is being removed.
     pub leaving: bool,
     /// Whether the data on disk predates the cache node's last rebuild, and so must be discarded.
     pub outdated: bool,
-    /// Whether the agent does not manage the server's replication: Memcached has none, and a Redis Cluster manages its own.
+    /// Whether the cache server's replication is outside the agent's control: Memcached has none, and a Redis Cluster manages its
+    /// own.
     pub alone: bool,
     /// Whether the catalog names this cache node as its shard's primary.
     pub is_primary: bool,
-    /// Where the recorded primary is, when that is another member and has an address.
+    /// The address of the shard's primary according to the catalog; none if that is this cache node, or has no address.
     pub primary: Option<SocketAddr>,
     /// The address of this cache node's server, once it is known.
     pub own: Option<SocketAddr>,
@@ -40,9 +41,9 @@ pub struct MemberFacts {
     pub watched: bool,
     /// Whether a lossless switchover is in progress.
     pub coordinated: bool,
-    /// Where this zone's Sentinel says that the primary is.
+    /// The address of the shard's primary according to this zone's Sentinel.
     pub sentinel: Option<SocketAddr>,
-    /// Whether the port of this replica's primary is closed.
+    /// Whether the port of this replica's primary is closed, so that the primary counts as dead.
     pub primary_dead: bool,
     /// Whether the cache node may lack writes that it acknowledged. That is so if it has served, did not shut down cleanly, and has
     /// not resynced from a primary since.
@@ -69,12 +70,12 @@ pub struct MemberFacts {
     pub engine: EngineFacts,
 }
 
-/// The engine's state.
+/// Whether a cache node's server runs, and with which replication role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EngineFacts {
     /// The cache server is not running.
     Down,
-    /// The engine is running.
+    /// The cache server is running.
     Runs {
         /// The record's `restarts` counter when the engine was started.
         started: u32,
@@ -86,19 +87,19 @@ pub enum EngineFacts {
 /// The next action of a cache node's reconcile loop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberStep {
-    /// Stop the engine, delete its data, and remove the member from the catalog record.
+    /// Stop the cache server, delete its data, and remove the node from the cache's catalog record.
     Leave,
     /// Stop the cache server and delete its data.
     Discard,
-    /// Start, as a replica of this primary, or as a primary.
+    /// Start the cache server as a replica of the primary at this address, or as a primary if there is none.
     Start(Option<SocketAddr>),
     /// Stop the cache server, so that it is restarted.
     Stop,
     /// Become a replica of this primary, or a primary if there is none.
     Replicate(Option<SocketAddr>),
-    /// Supervise the running engine.
+    /// Supervise the running cache server.
     Supervise,
-    /// Wait for another component, for this reason.
+    /// Do nothing until another component acts. The text says what the cache node waits for.
     Wait(&'static str),
 }
 

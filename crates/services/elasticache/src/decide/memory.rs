@@ -9,7 +9,8 @@ use crate::model::Serverless;
 const STEP_BYTES: u64 = 64 << 20;
 /// A cache leaves 1/N of a host's memory free.
 const RESERVE_DIVISOR: u64 = 10;
-/// An engine may grow by 1/N of the host's spare memory. All three members may share one host, and a save needs memory too.
+/// A serverless cache's engine may grow by the host's spare memory divided by this. The cache's three nodes may all run on one
+/// host, and saving an RDB file needs memory too.
 const SPARE_DIVISOR: u64 = 4;
 
 /// The memory of a host, or of its container.
@@ -27,7 +28,8 @@ pub fn capacity_of(host_bytes: u64) -> u64 {
     host_bytes / 2
 }
 
-/// Decides an engine's next memory limit. `capacity` is that of the smallest host among the cache's members.
+/// Decides the next memory limit of a serverless cache's engine. `capacity` is the most data that fits on the smallest of the
+/// cache's hosts.
 #[must_use]
 pub fn decide_memory(
     cache: &Serverless,

@@ -1,19 +1,19 @@
-//! Which node gets a member.
+//! Chooses the Quorate node on which a cache's member runs.
 
 use std::cmp::Reverse;
 
 use quorate_base::{NodeId, ZoneName};
 
-/// A node that could run a member.
+/// A Quorate node that is a candidate for running a cache's member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeFacts {
-    /// The node.
+    /// The candidate node's id.
     pub node: NodeId,
     /// Whether the node is up, and is not being decommissioned.
     pub alive: bool,
-    /// Whether it has the engine version that is needed.
+    /// Whether the node has the cache's engine version installed.
     pub has_engine: bool,
-    /// The number of cache nodes that the host runs, over all caches.
+    /// The number of cache members that the node already runs, over all caches.
     pub members: usize,
     /// How many primaries the node runs.
     pub primaries: usize,

@@ -1,4 +1,4 @@
-//! Which shard serves which slots, after shards came or before they go.
+//! Assigns a Redis cluster's hash slots to its shards, after shards were added or before they are removed.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -21,7 +21,7 @@ pub const MEMBER_WAIT_MS: u64 = 600_000;
 pub enum Taking {
     /// Cache nodes are taking the snapshot, or none is ready to yet.
     Wait,
-    /// Record that a cache node is assigned to snapshot this shard, or that the assigned node is gone.
+    /// Record this shard's snapshot attempt: either a cache node is assigned to it, or the assigned node is gone.
     Note(ShardNumber, Taker),
     /// The data of all shards has been uploaded, so the snapshot is complete.
     Complete,
@@ -128,7 +128,7 @@ fn pick_member(
 }
 
 impl Taker {
-    /// The state of a shard's snapshot after this attempt at it has failed.
+    /// Marks this attempt to snapshot a shard as failed, and unassigns its cache node.
     #[must_use]
     pub fn failed(&self, failure: String, now: UnixMillis) -> Taker {
         Taker {

@@ -12,7 +12,7 @@ const SENTINELS_MIN: usize = 2;
 /// A status transition and its event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StatusMove {
-    /// The status.
+    /// The cache's new status.
     pub to: Status,
     /// The event's message; none where AWS has no event.
     pub message: Option<&'static str>,

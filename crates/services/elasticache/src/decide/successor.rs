@@ -44,7 +44,7 @@ const _: () = assert!(WHOLE_LOST_MS + 5_000 < ELECTION_WAIT_MS);
 /// The reports of a shard's members on live nodes.
 pub type Reports = BTreeMap<MemberNumber, MemberReport>;
 
-/// Whether Sentinels should monitor a shard, and it has a replica that they could promote.
+/// Whether Sentinels should monitor this shard of a cache, and it has a running replica that they could promote.
 #[must_use]
 pub fn is_watched(cache: &Cache, shard: &Shard) -> bool {
     cache.kind == CacheKind::ReplicationGroup
@@ -90,7 +90,7 @@ pub fn is_blind(seen: Watched, at: SocketAddr, primary: SocketAddr) -> bool {
     seen.down && seen.replicas == 0 && at != primary
 }
 
-/// The eligible replica with the highest replication offset.
+/// The shard's running replica with the highest replication offset, among those whose report satisfies `fits`.
 #[must_use]
 pub fn furthest(
     shard: &Shard,
@@ -116,8 +116,8 @@ pub fn decide_replacement_primary(shard: &Shard, reports: &Reports) -> Option<Me
     })
 }
 
-/// Whether a shard's primary is down, or its node no longer reports on it. One that came back as a replica, with incomplete
-/// data, counts as gone too.
+/// Whether a shard's primary is down, or its host no longer reports on it. A primary that came back as a replica with incomplete
+/// data counts as gone too.
 #[must_use]
 pub fn is_primary_gone(shard: &Shard, reports: &Reports) -> bool {
     let leads_nobody = |report: &MemberReport| match report.engine {

@@ -1,10 +1,11 @@
-//! Which replica of a cluster's shard is to lead without a vote.
+//! Decides which replica of a Redis Cluster shard becomes primary without an election.
 //!
 //! Invariants
 //! - No replica is designated while the primary answers, or while an election may still succeed. No election begins right after a
 //!   confirmed crash.
-//! - In a durable cache only a replica in sync is designated, and stays so while it is in sync: it may have begun to take over.
-//! - The named member had a complete copy of the primary, and has the highest offset among such members.
+//! - In a durable cache, only an in-sync replica is designated. It stays designated while it is in sync, because it may have begun
+//!   to take over.
+//! - The designated replica had a complete copy of the primary's data, and has the highest replication offset among such replicas.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -51,13 +52,14 @@ pub fn decide_takeover(
         } else if leads(number, shard) {
             None
         } else if is_durable {
-            // The primary named in the catalog is a candidate too. It has all writes if it had just switched over to a node that
-            // then died.
+            // The primary that the catalog names is a candidate too. It has all writes if it had just handed over to another node,
+            // which then died.
             let mut able = reports.get(number)?.clone();
             able.retain(|member, _| in_sync(member) || shard.primary == Some(*member));
             successor(shard, &able, 0)
         } else {
-            // Withdraw the designation of a replica that is gone itself, or has restarted.
+            // A replica stays designated as the next primary only while it reports the primary as lost, or already leads. One that
+            // is gone or has restarted loses the designation.
             let is_able = |to: &MemberNumber| {
                 let report = report(number, *to);
                 report.is_some_and(|r| r.primary_lost || r.engine == EngineState::Leading)

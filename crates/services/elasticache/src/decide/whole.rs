@@ -6,7 +6,8 @@ use quorate_engines::redis::{ClusterNode, ServerInfo};
 
 use crate::model::{Member, MemberState};
 
-/// Whether writes that a member acknowledged may not be on its disk. `ended_in_order`: its engine last shut down cleanly.
+/// Whether a cache node's disk may lack writes that the node acknowledged. `ended_in_order` says whether its engine last shut down
+/// cleanly.
 #[must_use]
 pub fn may_lack(record: &Member, ended_in_order: bool) -> bool {
     record.state == MemberState::Running && !ended_in_order

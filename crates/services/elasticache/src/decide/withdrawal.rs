@@ -7,7 +7,7 @@ pub(crate) enum Withdrawal {
     /// Suspend the primary's process, so that the shard fails over as from an unresponsive host. If the successor fails first, this
     /// copy of the data can return.
     Freeze,
-    /// Keep the engine running: it may have the last copy of a confirmed write.
+    /// Keep the primary's engine running on the unhealthy host, because it may have the last copy of a confirmed write.
     Keep,
 }
 

@@ -5,14 +5,14 @@
 
 use crate::model::{Member, MemberNumber, MemberState, Shard};
 
-/// The state of the data in a member's memory.
+/// The state of the data that a cache node's server holds in memory, as a failover decision sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CopyState {
-    /// The member answers, and has every write that it ever confirmed.
+    /// The cache node's server responds, and has every write that it ever confirmed.
     Intact,
     /// The cache node's server has exited, or has restarted and not resynced from its primary since.
     Lost,
-    /// The member does not answer, and may return with its data.
+    /// The cache node's server does not respond, and may still return with its data.
     Silent,
 }
 

@@ -11,13 +11,13 @@ use crate::model::{Engine, Tag, TokenHash};
 pub struct User {
     /// The name that clients give to AUTH.
     pub name: String,
-    /// The engine.
+    /// The cache engine that this ElastiCache user is for.
     pub engine: Engine,
     /// As in `on ~app:* +@read`.
     pub access_string: String,
-    /// Passwords, two at most; none where no password is needed.
+    /// The hashes of the user's passwords, at most two. Empty if the user logs in without a password.
     pub passwords: Vec<TokenHash>,
-    /// Whether it needs no password.
+    /// Whether the user logs in without a password.
     pub no_password: bool,
     /// Whether it logs in with IAM tokens. It has no passwords then.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -31,7 +31,7 @@ pub struct User {
 /// A user group. Id in the catalog: its id, in lower case.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserGroup {
-    /// The engine.
+    /// The cache engine that this user group is for.
     pub engine: Engine,
     /// User ids; one of them has the name `default`.
     pub users: Vec<String>,

@@ -17,9 +17,10 @@ use crate::model::{
 /// that are asked for: their numbers and ports, not yet their nodes. The controller and the agents write the rest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cache {
-    /// The kind of resource that the API shows it as.
+    /// The kind of resource that the API shows this cache as.
     pub kind: CacheKind,
-    /// As in `cache-ABCDEFGHIJKLMNOPQRST`; never used again for another cache: folders on nodes are named by it.
+    /// The cache's unique id, as in `cache-ABCDEFGHIJKLMNOPQRST`. It is never reused, because it names the cache's folders on
+    /// nodes.
     pub resource_id: String,
     /// When the cache was created.
     pub created_at: UnixMillis,
@@ -31,11 +32,11 @@ pub struct Cache {
     pub orders: Vec<Order>,
     /// Whether the cache should run or be deleted.
     pub desired: Desired,
-    /// `Status` of the group, `CacheClusterStatus` of a cluster.
+    /// The cache's API status: a replication group's `Status`, or a cache cluster's `CacheClusterStatus`.
     pub status: Status,
     /// Why the status is not `available`, where there is more to say than the status.
     pub status_detail: Option<String>,
-    /// Shards, members, primaries, epochs.
+    /// The cache's shards, each with its members, its primary and its failover epoch.
     pub topology: Topology,
     /// The fixed address of the primary endpoint, the configuration endpoint, or a standalone node.
     #[serde(rename = "endpoint_port")]
@@ -43,7 +44,7 @@ pub struct Cache {
     /// Where the reader endpoint is, of a group without cluster mode.
     #[serde(rename = "reader_port")]
     pub reader: Option<EndpointAddress>,
-    /// The password of the accounts that agents, replicas and Sentinels use.
+    /// The password of the cache's internal Redis accounts, which Quorate's agents, replicas and Sentinels use.
     pub inner_password: String,
     /// The snapshot to restore from, until the first member has loaded it.
     pub restore_from: Option<String>,
@@ -53,7 +54,7 @@ pub struct Cache {
     pub parameters_applied: String,
     /// Unused and always false, but earlier versions need the field. See [`Member::parameters`].
     pub pending_reboot: bool,
-    /// Tags.
+    /// The cache's tags.
     pub tags: Vec<Tag>,
     /// Whether its engines hide CONFIG from clients, as ElastiCache's do: set at creation, if all hosts supported it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -67,7 +68,7 @@ pub struct Cache {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CacheKind {
-    /// A replication group; each member is a cache cluster, too.
+    /// A replication group. The API also shows each of its nodes as a cache cluster.
     ReplicationGroup,
     /// A Redis or Valkey cluster of one node, in no group.
     LoneNode,
@@ -80,19 +81,19 @@ pub enum CacheKind {
 pub struct PendingChanges {
     /// Whether the pending changes apply at once rather than in the maintenance window.
     pub apply_now: bool,
-    /// `CacheNodeType`.
+    /// The pending `CacheNodeType`.
     pub node_type: Option<String>,
-    /// `Engine`: Redis becomes Valkey, at the pending engine version.
+    /// The pending `Engine`. A Redis cache can become a Valkey one, which runs the pending engine version.
     #[serde(default)]
     pub engine: Option<Engine>,
-    /// `EngineVersion`.
+    /// The pending `EngineVersion`.
     pub engine_version: Option<String>,
     /// The pending engine version as it is reported to users; see [`Settings::version_asked`](crate::model::Settings).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_asked: Option<String>,
-    /// `AutomaticFailoverEnabled`.
+    /// The pending `AutomaticFailoverEnabled`.
     pub automatic_failover: Option<bool>,
-    /// `TransitEncryptionEnabled` and `TransitEncryptionMode`.
+    /// The pending in-transit encryption: `TransitEncryptionEnabled` and `TransitEncryptionMode`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transit: Option<Transit>,
     /// `Durability`.
@@ -128,7 +129,7 @@ impl PendingChanges {
 pub enum Order {
     /// `RebootCacheCluster`: these members' engines restart.
     Reboot(ShardNumber, Vec<MemberNumber>),
-    /// `TestFailover` of a shard.
+    /// Fail this shard over, as a `TestFailover` call has requested.
     TestFailover(ShardNumber),
     /// `CreateSnapshot`: take the snapshot with this name from the given cache node, or else from a replica of each shard.
     Snapshot {
@@ -146,10 +147,10 @@ pub enum Order {
     RemoveShards(Vec<ShardNumber>),
 }
 
-/// Whether engines should run.
+/// Whether a cache should be running or deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Desired {
-    /// Engines run.
+    /// The cache's servers should run.
     Running,
     /// Take the final snapshot if one is named, then delete engines and data, and then the record.
     Deleted {

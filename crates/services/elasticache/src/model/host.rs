@@ -12,7 +12,7 @@ use quorate_control::Record;
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Engine {
-    /// Redis.
+    /// `redis-server`.
     #[default]
     Redis,
     /// `valkey-server`.
@@ -32,7 +32,7 @@ impl Engine {
         }
     }
 
-    /// The engine of that name.
+    /// Parses a cache engine's name in AWS's API.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Engine> {
         let all = [Engine::Redis, Engine::Valkey, Engine::Memcached];
@@ -66,12 +66,12 @@ pub struct Host {
     pub memory_bytes: Option<u64>,
 }
 
-/// An engine that a host can run.
+/// A cache engine, with a version of it that a host has installed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct EngineVersion {
-    /// The engine.
+    /// The cache engine: Redis, Valkey or Memcached.
     pub engine: Engine,
-    /// As in `7.0.15`.
+    /// The installed version of the cache engine, as in `7.0.15`.
     pub version: String,
 }
 

@@ -1,4 +1,4 @@
-//! ElastiCache's records in the catalog: intent and what was observed of it.
+//! ElastiCache's records in the catalog: the desired and the observed state of its resources.
 //!
 //! Owns the record types and their versions. Must not know how they are reached or carried out.
 

@@ -14,13 +14,13 @@ use crate::model::Tag;
 /// no settings of their own.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParameterGroup {
-    /// As in `redis7`.
+    /// The parameter group's family, as in `redis7`.
     pub family: String,
-    /// Free text.
+    /// The user's description of the parameter group.
     pub description: String,
     /// The values that users set, by parameter name.
     pub settings: BTreeMap<String, String>,
-    /// Tags.
+    /// The parameter group's tags.
     pub tags: Vec<Tag>,
 }
 
@@ -53,7 +53,7 @@ impl ParametersApplied {
         *self == ParametersApplied::default()
     }
 
-    /// `ParameterApplyStatus`, where the group's settings have the digest `wanted`.
+    /// The cache node's `ParameterApplyStatus`. `wanted` is the digest of its parameter group's current settings.
     #[must_use]
     pub fn status(&self, wanted: &str) -> &'static str {
         match self {

@@ -12,7 +12,7 @@ use crate::model::{MemberNumber, ShardNumber};
 /// reports.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberReport {
-    /// The engine's state.
+    /// Whether the cache server is down, is starting, or runs as a primary or a replica.
     pub engine: EngineState,
     /// The shard's failover epoch, as the reporting agent knows it.
     pub epoch: Epoch,
@@ -24,8 +24,8 @@ pub struct MemberReport {
     pub offset: u64,
     /// The memory that the cache server uses, in bytes.
     pub memory_bytes: u64,
-    /// For a replica: whether it has lost its primary. In cluster mode: whether it considers the primary down, and has all the data
-    /// that the primary had.
+    /// For a replica: whether it has lost the connection to its primary. In cluster mode, it is set only if the replica considers
+    /// the primary down, and has all of the primary's data.
     #[serde(default)]
     pub primary_lost: bool,
     /// How long the primary has been lost.
@@ -47,7 +47,7 @@ pub struct MemberReport {
     pub detail: Option<String>,
 }
 
-/// The state of a member's engine.
+/// The run state and replication role of a cache node's server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EngineState {

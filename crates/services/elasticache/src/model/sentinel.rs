@@ -34,7 +34,7 @@ impl Record for Sentinel {
 /// that needs them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SentinelPasswords {
-    /// The password of agents, and of Sentinels among themselves.
+    /// The password with which Quorate's agents log in to Sentinels, and Sentinels log in to each other.
     pub inner: String,
     /// The password of clients that ask where primaries and replicas are.
     pub client: String,

@@ -8,9 +8,9 @@ pub const GB_BYTES: u64 = 1 << 30;
 /// A serverless cache is a replication group of three members, or one Memcached node, with these settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Serverless {
-    /// `DataStorage`.
+    /// The serverless cache's limits on stored data in GB, `DataStorage`.
     pub storage_gb: UsageLimit,
-    /// `ECPUPerSecond`.
+    /// The serverless cache's limits on ECPUs per second, `ECPUPerSecond`.
     pub ecpus_per_second: UsageLimit,
     /// The host name that the API reported at creation, if it differs from the endpoint's own address.
     pub host: Option<String>,
@@ -22,14 +22,14 @@ pub struct Serverless {
 /// One of `CacheUsageLimits`, as it was asked for. As at AWS, a bound of 0 is no bound.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UsageLimit {
-    /// `Minimum`.
+    /// The usage limit's lower bound, `Minimum`.
     pub minimum: Option<u32>,
-    /// `Maximum`.
+    /// The usage limit's upper bound, `Maximum`.
     pub maximum: Option<u32>,
 }
 
 impl UsageLimit {
-    /// The maximum, unless it is absent or zero.
+    /// The usage limit's upper bound; none if it is absent or zero.
     #[must_use]
     pub fn ceiling(self) -> Option<u32> {
         self.maximum.filter(|maximum| *maximum > 0)
@@ -37,7 +37,7 @@ impl UsageLimit {
 }
 
 impl Serverless {
-    /// The memory that the cache may always use.
+    /// The serverless cache's minimum `DataStorage` in bytes, which it may always use; 0 if none is set.
     #[must_use]
     pub fn storage_bytes_min(&self) -> u64 {
         u64::from(self.storage_gb.minimum.unwrap_or(0)) * GB_BYTES

@@ -12,42 +12,42 @@ use crate::model::{Engine, Serverless};
 pub struct Settings {
     /// `ReplicationGroupDescription`.
     pub description: String,
-    /// The engine.
+    /// The cache's engine: Redis, Valkey or Memcached.
     pub engine: Engine,
-    /// As in `7.0.15`; one of the versions that hosts report.
+    /// The cache's engine version, as in `7.0.15`. It is one of the versions that hosts have installed.
     pub engine_version: String,
     /// The requested version, if `engine_version` substitutes for it. The API reports this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_asked: Option<String>,
-    /// As in `cache.t3.micro`.
+    /// The cache's node type, as in `cache.t3.micro`.
     pub node_type: String,
-    /// Whether keys are spread over shards by slots.
+    /// Whether the cache runs in cluster mode, which spreads keys over shards by hash slot.
     pub cluster_mode: bool,
     /// Shards; 1 without cluster mode.
     pub shards: u16,
     /// The replicas per shard. For Memcached, the number of nodes minus one.
     pub replicas: u16,
-    /// `AutomaticFailoverEnabled`.
+    /// Whether the cache has automatic failover, `AutomaticFailoverEnabled`.
     pub automatic_failover: bool,
-    /// `MultiAZEnabled`.
+    /// Whether the cache is Multi-AZ, `MultiAZEnabled`.
     pub multi_az: bool,
     /// The requested zones, in member order. There may be fewer zones than members.
     pub zones: Vec<ZoneName>,
     /// The port that the user requested. The endpoint's actual port may differ, and is in the endpoint's own record.
     pub port_asked: u16,
-    /// The authentication of clients.
+    /// How the cache's clients authenticate.
     pub auth: Auth,
-    /// `TransitEncryptionEnabled`.
+    /// Whether the cache has in-transit encryption (TLS), `TransitEncryptionEnabled`.
     pub transit_encryption: bool,
-    /// Whether clients may connect without TLS all the same (`TransitEncryptionMode=preferred`).
+    /// Whether clients may connect without TLS although in-transit encryption is enabled (`TransitEncryptionMode=preferred`).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allows_plain: bool,
-    /// `Durability`, where a request named it.
+    /// The cache's `Durability`; none if no request has set it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub durability: Option<Durability>,
     /// `AtRestEncryptionEnabled`.
     pub at_rest_encryption: bool,
-    /// `KmsKeyId`.
+    /// The cache's KMS key, `KmsKeyId`.
     pub kms_key: Option<String>,
     /// Name of the cache parameter group.
     pub parameter_group: String,
@@ -71,7 +71,7 @@ pub struct Settings {
     /// `LogDeliveryConfigurations`, one for each type of log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log_delivery: Vec<LogDelivery>,
-    /// The request parameters that have no field of their own.
+    /// The cache's other stored request parameters, which have no field of their own here.
     #[serde(default, skip_serializing_if = "Others::is_empty")]
     pub others: Others,
     /// Set for a serverless cache, which has no node type.
@@ -86,7 +86,7 @@ impl Settings {
         self.serverless.is_some()
     }
 
-    /// Whether its files are to be encrypted. Those of a serverless cache always are, as at AWS.
+    /// Whether the cache's files must be encrypted at rest. Those of a serverless cache always are, as at AWS.
     #[must_use]
     pub fn is_encrypted_at_rest(&self) -> bool {
         self.at_rest_encryption || self.kms_key.is_some() || self.is_serverless()
@@ -98,7 +98,7 @@ impl Settings {
         self.version_asked.as_ref().unwrap_or(&self.engine_version)
     }
 
-    /// Its in-transit encryption mode.
+    /// The cache's in-transit encryption mode.
     #[must_use]
     pub fn transit(&self) -> Transit {
         match (self.transit_encryption, self.allows_plain) {
@@ -108,13 +108,13 @@ impl Settings {
         }
     }
 
-    /// Sets its in-transit encryption mode.
+    /// Sets the cache's in-transit encryption mode.
     pub fn set_transit(&mut self, transit: Transit) {
         self.transit_encryption = transit != Transit::Off;
         self.allows_plain = transit == Transit::Preferred;
     }
 
-    /// `Sync` or `Async` if it is durable.
+    /// The cache's `Durability` if that is `Sync` or `Async`; none for a cache that is not durable.
     #[must_use]
     pub fn durable(&self) -> Option<Durability> {
         self.durability.filter(|durability| durability.is_on())
@@ -125,16 +125,16 @@ impl Settings {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Transit {
-    /// No TLS.
+    /// The cache does not use TLS.
     Off,
     /// Clients may connect with or without TLS. Members use TLS for new connections to each other.
     Preferred,
-    /// Only TLS.
+    /// The cache accepts only TLS connections.
     Required,
 }
 
 impl Transit {
-    /// `TransitEncryptionMode`.
+    /// The API's `TransitEncryptionMode`; none if in-transit encryption is off.
     #[must_use]
     pub fn mode(self) -> Option<&'static str> {
         match self {
@@ -145,17 +145,17 @@ impl Transit {
     }
 }
 
-/// `Durability`.
+/// A cache's `Durability` setting, which says whether acknowledged writes may be lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Durability {
-    /// The same as `Disabled`.
+    /// AWS's default durability, which behaves as `Disabled`.
     Default,
-    /// Data is in memory, and replication is best effort.
+    /// The cache is not durable: its data is in memory, and replication is best effort.
     Disabled,
-    /// Replies do not wait for replicas. At most ten seconds of writes can be lost.
+    /// The cache is durable, but its replies do not wait for replicas. At most ten seconds of writes can be lost.
     Async,
-    /// Replies wait until the write is on disks in two zones.
+    /// The cache replies to a write only once it is on disks in two zones.
     Sync,
 }
 
@@ -188,11 +188,11 @@ pub struct LogDelivery {
     pub log_type: String,
     /// The log's destination.
     pub destination: LogDestination,
-    /// `json` or `text`.
+    /// The format of the delivered log: `json` or `text`.
     pub format: String,
 }
 
-/// The destination of a log.
+/// The destination to which a cache's log is delivered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogDestination {
     /// The CloudWatch Logs log group with this name.
@@ -217,7 +217,7 @@ pub enum Auth {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_optional: bool,
     },
-    /// Clients log in as users of these user groups.
+    /// Clients log in as ElastiCache users of these user groups.
     Users(Vec<String>),
 }
 

@@ -22,9 +22,9 @@ pub struct Snapshot {
     pub kind: CacheKind,
     /// The cache's settings at the time.
     pub settings: Settings,
-    /// The snapshot that this one was copied from, if it is a copy.
+    /// The name of the cache snapshot that this one was copied from, if it is a copy.
     pub copied_from: Option<String>,
-    /// Whether it is manual or automated.
+    /// Whether the snapshot is manual or automated.
     pub source: SnapshotSource,
     /// `SnapshotStatus`.
     pub status: SnapshotStatus,
@@ -39,7 +39,7 @@ pub struct Snapshot {
     /// The cache cluster that the snapshot was taken from, and its zone; none if the cache has several shards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub taken_from: Option<(String, ZoneName)>,
-    /// When the cache was made.
+    /// When the snapshot's source cache was created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cache_created_at: Option<UnixMillis>,
     /// The bucket that the snapshot is being exported to.
@@ -54,7 +54,7 @@ pub struct Taker {
     pub member: Option<MemberNumber>,
     /// The number of the attempt at the shard's snapshot, from 1.
     pub attempt: u32,
-    /// When the attempt began, or failed.
+    /// When the attempt to snapshot the shard began, or when it failed.
     pub since: UnixMillis,
     /// Why the last attempt failed.
     pub failure: Option<String>,
@@ -76,7 +76,7 @@ impl Snapshot {
     }
 }
 
-/// `SnapshotSource`.
+/// Whether a cache snapshot is manual or automated: the API's `SnapshotSource`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SnapshotSource {
@@ -86,7 +86,7 @@ pub enum SnapshotSource {
     Automated,
 }
 
-/// `SnapshotStatus`.
+/// The status of a cache snapshot: the API's `SnapshotStatus`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SnapshotStatus {

@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Status {
-    /// Members are being placed and started.
+    /// The cache's nodes are being placed on hosts and started.
     Creating,
     /// The cache serves clients, and no operation is in progress.
     Available,
     /// A change, a failover or a change of nodes is being carried out.
     Modifying,
-    /// Engines restart on request.
+    /// The cache's servers are restarting at a user's request.
     Rebooting,
     /// A snapshot is being taken.
     Snapshotting,

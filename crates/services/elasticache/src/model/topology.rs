@@ -1,9 +1,9 @@
-//! Which nodes run a cache's members, and who leads each shard.
+//! A cache's topology: the hosts that run its nodes, and each shard's primary.
 //!
 //! Invariants
 //! - A shard's `epoch` grows with each change of its primary, and with nothing else.
-//! - With automatic failover `primary` follows what Sentinel (or the cluster) elected; `elected` is the newest election epoch
-//!   that was recorded.
+//! - With automatic failover, `primary` follows what Sentinel (or the cluster) elected. `elected` is the newest election epoch that
+//!   was recorded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -33,7 +33,7 @@ pub struct Topology {
     pub shards: BTreeMap<ShardNumber, Shard>,
 }
 
-/// One shard.
+/// One shard of a cache: its hash slots, its nodes and its primary.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shard {
     /// The hash slots that the shard serves, in cluster mode.
@@ -42,7 +42,7 @@ pub struct Shard {
     pub members: BTreeMap<MemberNumber, Member>,
     /// The member that takes writes: the first one, from creation on; always none for Memcached.
     pub primary: Option<MemberNumber>,
-    /// Raised with each change of primary; 1 at creation.
+    /// The shard's failover epoch. It starts at 1, and is incremented with each change of primary.
     pub epoch: Epoch,
     /// The configuration epoch of Sentinel or Redis Cluster at which the shard's primary was elected; 0 before the first election.
     /// A promotion without an election also increments it, and the Sentinels are then told.
@@ -97,9 +97,9 @@ pub struct Coordinated {
 /// Slots from `first` to `last`, both included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SlotRange {
-    /// 0 to 16383.
+    /// The range's first hash slot, from 0 to 16383.
     pub first: u16,
-    /// 0 to 16383.
+    /// The range's last hash slot, from 0 to 16383.
     pub last: u16,
 }
 
@@ -115,7 +115,7 @@ pub struct Member {
     pub zone_asked: Option<ZoneName>,
     /// When this cache node was requested.
     pub created_at: UnixMillis,
-    /// Its lifecycle state.
+    /// The cache node's lifecycle state.
     pub state: MemberState,
     /// The address of the cache node's server. Its host chooses it at the first start, and keeps it.
     pub address: Option<SocketAddr>,
@@ -130,7 +130,7 @@ pub struct Member {
     pub started: u32,
     /// When the controller placed this cache node on its host, or the node's state last changed.
     pub since: UnixMillis,
-    /// The status of applying the parameter group to its engine.
+    /// The status of applying the cache's parameter group to this node's server.
     #[serde(default, skip_serializing_if = "ParametersApplied::is_default")]
     pub parameters: ParametersApplied,
     /// This node's own tags as a cache cluster, once they differ from its replication group's.
@@ -153,7 +153,7 @@ pub enum MemberState {
 }
 
 impl Member {
-    /// A member that was just asked for, with an endpoint of its own.
+    /// Creates the record of a newly requested cache node, which has an endpoint but no host yet.
     #[must_use]
     pub fn requested(
         endpoint: EndpointAddress,
@@ -221,7 +221,7 @@ impl Shard {
         members.filter(|(number, _)| Some(*number) != self.primary)
     }
 
-    /// The member whose engine listens at this address.
+    /// The shard's member whose cache server listens at this address.
     #[must_use]
     pub fn member_at(&self, address: SocketAddr) -> Option<MemberNumber> {
         let at = |member: &Member| member.address == Some(address);
@@ -229,7 +229,7 @@ impl Shard {
         found.map(|(number, _)| *number)
     }
 
-    /// Whether a replica in another zone than the primary's is in sync.
+    /// Whether the shard has an in-sync replica outside its primary's zone.
     #[must_use]
     pub fn is_protected(&self) -> bool {
         let mut replicas = self.replicas();

@@ -8,11 +8,12 @@ use quorate_base::{NodeId, UnixMillis};
 use crate::model::topology::{Coordinated, Member, MemberNumber, MemberState, Shard};
 
 impl Shard {
-    /// Records the result of a Sentinel or cluster election, and returns the previous primary. Does nothing if the epoch is not
-    /// newer, or the winner is not a member.
+    /// Records the result of a Sentinel or Redis Cluster election in the shard, and returns the previous primary. Does nothing if
+    /// the epoch is not newer, or the winner is not a member.
     ///
-    /// An epoch that names the same primary is ignored: the Sentinel that leads a failover has its epoch before it names the new
-    /// primary. During a switchover only a cluster's election counts; otherwise the member that performs the switchover ends it.
+    /// A new epoch with the same primary is ignored: the Sentinel that leads a failover has its epoch before it names the new
+    /// primary. During a planned switchover only a Redis Cluster election counts. Otherwise the member that performs the switchover
+    /// ends it.
     pub fn follow_election(
         &mut self,
         leader: MemberNumber,
@@ -40,7 +41,7 @@ impl Shard {
         self.coordinated.take()
     }
 
-    /// Requests a lossless switchover, unless one is in progress.
+    /// Requests a lossless switchover that makes the member `to` the shard's primary, unless a switchover is in progress.
     pub fn ask_to_lead(&mut self, to: MemberNumber, is_test: bool, now: UnixMillis) {
         if self.primary != Some(to) && self.coordinated.is_none() {
             self.coordinated = Some(Coordinated {
@@ -52,7 +53,8 @@ impl Shard {
         }
     }
 
-    /// Ends the switchover to `to`, if it is in progress.
+    /// Ends the shard's planned switchover to the member `to`, if it is in progress. With `handed_over`, that member becomes the
+    /// primary.
     pub fn end_coordinated(&mut self, to: MemberNumber, handed_over: bool) {
         if self.coordinated.as_ref().map(|c| c.to) != Some(to) {
             return;
@@ -108,7 +110,7 @@ impl Shard {
 }
 
 impl Member {
-    /// Moves the member to another node, where it starts without data.
+    /// Moves the cache's member to another Quorate node, where it starts without data.
     pub fn place_anew(&mut self, node: NodeId, now: UnixMillis) {
         self.node = Some(node);
         self.state = MemberState::Placed;

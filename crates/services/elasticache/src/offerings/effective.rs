@@ -1,4 +1,4 @@
-//! The configuration that follows from a parameter group and a node type.
+//! Derives a cache server's configuration from its parameter group and its node type.
 
 use std::collections::BTreeMap;
 
@@ -13,9 +13,9 @@ use crate::offerings::parameters::{Parameter, parameters_of};
 pub struct Directive {
     /// The directive or option.
     pub name: String,
-    /// Its value.
+    /// The directive's value; empty for a Memcached option that takes none.
     pub value: String,
-    /// Whether a running engine takes it (`CONFIG SET`).
+    /// Whether a running server accepts a change of this directive through `CONFIG SET`.
     pub live: bool,
 }
 
@@ -52,7 +52,8 @@ pub fn effective_parameters(
     }
 }
 
-/// The directives of a serverless cache. They allow AWS's largest cache: the agent sets the memory limit while the engine runs.
+/// The configuration directives of a serverless cache's server. They are sized for AWS's largest cache, because the agent sets the
+/// real memory limit at run time.
 #[must_use]
 pub fn serverless_parameters(engine: &EngineVersion) -> Vec<Directive> {
     let largest = NodeType {
@@ -65,7 +66,7 @@ pub fn serverless_parameters(engine: &EngineVersion) -> Vec<Directive> {
     effective_parameters(engine, &largest, false, &settings)
 }
 
-/// The settings of a group that an engine does not get, with the reasons.
+/// The settings of a cache parameter group that are not passed to this engine version, each with the reason.
 #[must_use]
 pub fn parameters_without_effect(
     engine: &EngineVersion,

@@ -44,7 +44,8 @@ pub const AWS_FAMILIES: [&str; 12] = [
     "valkey9",
 ];
 
-/// As [`family_of`], but also for versions that are too old to run here.
+/// The parameter group family of an engine version, as [`family_of`] gives it, but also for versions that are too old for Quorate
+/// to run.
 #[must_use]
 pub fn family_of_any_version(engine: Engine, version: &str) -> Option<String> {
     let old = || {
@@ -101,7 +102,7 @@ pub fn reads_data_of(reader: (Engine, &str), writer: (Engine, &str)) -> bool {
     format(writer) <= format(reader) && (reader.0 == writer.0 || format(writer) <= SHARED)
 }
 
-/// The engine that a family is of.
+/// The cache engine that a parameter group family belongs to, as Redis for `redis7`.
 #[must_use]
 pub fn engine_of_family(family: &str) -> Option<Engine> {
     let engines = [Engine::Redis, Engine::Valkey, Engine::Memcached];

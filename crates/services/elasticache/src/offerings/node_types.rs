@@ -8,9 +8,9 @@
 pub struct NodeType {
     /// As in `cache.t3.micro`.
     pub name: &'static str,
-    /// `maxmemory` of Redis and Valkey before what is reserved, bytes.
+    /// The node type's `maxmemory` for Redis and Valkey, in bytes, before reserved memory is subtracted.
     pub maxmemory_bytes: u64,
-    /// `max_cache_memory` of Memcached before connections' overhead, mebibytes.
+    /// The node type's `max_cache_memory` for Memcached, in mebibytes, before the connections' overhead is subtracted.
     pub max_cache_memory_mib: u64,
     /// vCPUs; Memcached's `num_threads`.
     pub vcpus: u32,

@@ -54,7 +54,7 @@ impl Data {
         }
     }
 
-    /// The state of a stopped engine without data.
+    /// The state of a simulated server that is stopped and has lost its data.
     pub(super) fn lost() -> Data {
         Data {
             runs: false,
@@ -131,7 +131,7 @@ impl Data {
     }
 }
 
-/// The member's number in the record.
+/// Converts a simulated server's index to its member number in the catalog record, which counts from 1.
 pub(super) fn number(member: usize) -> u16 {
     u16::try_from(member).expect("few members") + 1
 }

@@ -1,9 +1,9 @@
-//! The hosts of members, and how they break.
+//! The simulated hosts of cache nodes, and the faults that are injected into them.
 
 use rand::Rng;
 use rand::rngs::StdRng;
 
-/// Power and network of one host.
+/// The power and network state of one simulated host.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Host {
     /// The simulation step at which the host has power again.
@@ -20,7 +20,7 @@ pub(super) enum Fault {
     Unplugged,
     PowerLost,
     EngineKilled,
-    /// The member's host reboots cleanly.
+    /// The simulated host of the cache node reboots cleanly.
     StoppedInOrder,
 }
 

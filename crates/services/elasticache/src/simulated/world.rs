@@ -12,13 +12,13 @@ const FAULTS: u64 = 900;
 /// The most steps that recovery may take after the faults.
 const RECOVERY_MAX: u64 = 1_200;
 
-/// The clients' writes, and the event trace.
+/// A cache simulation's history: the clients' writes, and the trace of events.
 #[derive(Default)]
 pub(super) struct Ledger {
     pub(super) written: u32,
     /// The writes that a replica confirmed, which must never be lost.
     pub(super) confirmed: Vec<u32>,
-    /// Changes of primary without an election.
+    /// The number of times that the primary changed without an election.
     pub(super) unelected: u64,
     pub(super) story: Vec<String>,
 }
@@ -26,7 +26,7 @@ pub(super) struct Ledger {
 pub(super) trait World {
     /// Advances the simulation by one step. With `faulty`, a fault may be injected.
     fn step(&mut self, faulty: bool);
-    /// Repairs all hosts.
+    /// Ends all injected faults, so that every simulated host is healthy again.
     fn calm(&mut self);
     /// Whether this primary serves, and nothing else is under way.
     fn is_settled(&self, primary: usize) -> bool;
@@ -40,14 +40,14 @@ pub(super) struct RunResult {
     /// The violated guarantee, if any.
     pub(super) breach: Option<String>,
     pub(super) confirmed: u64,
-    /// Changes of primary.
+    /// The number of times that the shard's primary changed.
     pub(super) changes: u64,
     /// Changes of primary that happened without an election.
     pub(super) unelected: u64,
     pub(super) story: Vec<String>,
 }
 
-/// The primary, once it serves and all replicas have caught up.
+/// The index of the simulated shard's primary, if it serves and all replicas are connected to it.
 fn well_led(world: &impl World) -> Option<usize> {
     let primary = usize::from(world.shard().primary?.0) - 1;
     let follows = |member: usize| {

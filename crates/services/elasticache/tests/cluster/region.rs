@@ -41,7 +41,7 @@ pub(crate) struct Region {
     tasks: Vec<JoinHandle<()>>,
 }
 
-/// The agents' reports on members.
+/// The reports that the test's agents make on their cache nodes.
 pub(crate) struct Reports(Observations);
 
 impl Reports {
@@ -184,7 +184,7 @@ impl Region {
         since.elapsed()
     }
 
-    /// The record, the agents' reports, and each engine's view of the cluster: a line each.
+    /// Diagnostics for a failing test: the cache's shards in the catalog, the agents' reports, and each server's `CLUSTER NODES`.
     pub(crate) fn story(&self) -> Vec<String> {
         let shards = self.cache().topology.shards;
         let members = shards.values().flat_map(|shard| shard.members.values());
@@ -297,7 +297,7 @@ pub(crate) fn new_shard(number: u16, replicas: u16) -> Shard {
     shard
 }
 
-/// A group with cluster mode as the API writes it.
+/// Builds the catalog record of a replication group in cluster mode, as the API would write it.
 pub(crate) fn record(shards: u16, replicas: u16, tls: bool) -> Cache {
     let version = find_redis(&[]).unwrap().remove(0).version;
     let all = SlotRange {

@@ -109,8 +109,8 @@ pub(crate) async fn slots_go_on_moving_when_primaries_die() {
     region.stop().await;
 }
 
-/// Slots without an owner, as after the death of a primary that held them briefly, are claimed by the shard to which the catalog
-/// assigns them.
+/// A hash slot can be left without an owner, as when a primary dies shortly after receiving it. The shard to which the catalog
+/// assigns it must claim it.
 pub(crate) async fn slots_that_nobody_has_come_to_who_is_to_have_them() {
     let region = formed(2, false).await;
     let mut client = region.client();

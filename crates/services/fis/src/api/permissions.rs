@@ -48,7 +48,8 @@ pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
             return Ok(vec![Need::new(action, "*")]);
         }
     };
-    // Look the id up among both templates and experiments: their ids have different prefixes, so they cannot collide.
+    // Look the resource's id up among both FIS templates and experiments. Their ids have different prefixes, so at most one
+    // matches.
     let catalog = &request.region.catalog;
     let (plan, tags) = catalog
         .read::<Template>(id)

@@ -15,7 +15,7 @@ use crate::template::Plan;
 
 const PAGE_ITEMS_MAX: u64 = 100;
 
-/// A parsed API call.
+/// A parsed FIS API call.
 pub(super) struct Request<'a> {
     pub(super) region: &'a Arc<FisRegion>,
     pub(super) account: &'a AccountId,
@@ -25,7 +25,7 @@ pub(super) struct Request<'a> {
 }
 
 impl Request<'_> {
-    /// The id or ARN in the path.
+    /// The id, ARN or resource type that the FIS request's URL path names.
     pub(super) fn name(&self) -> &str {
         let input = self.input;
         let members = [

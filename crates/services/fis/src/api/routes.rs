@@ -1,4 +1,4 @@
-//! From a REST call to its operation and request parameters.
+//! Decodes a call of the FIS REST API into its operation and request parameters.
 
 use quorate_wire::frame::{Format, Refusal};
 use quorate_wire::model::Operations;

@@ -1,4 +1,4 @@
-//! The service: from a call to its operation.
+//! Dispatches FIS's API calls to their operations.
 
 use std::sync::Arc;
 

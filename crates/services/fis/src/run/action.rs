@@ -212,7 +212,7 @@ impl ActionRun<'_> {
 
     /// Polls the resource once. False when the resource is gone.
     async fn poll(&self, resource: &Resolved, watch: &mut Watch, began: Instant) -> bool {
-        // Polling a global table is expensive: it queries every node of each of its regions.
+        // Poll a global table only seldom: each poll queries every node in each of its regions.
         let is_cheap = resource.kind != Kind::GlobalTable;
         let is_often = is_cheap && (watch.lacks_writer() || began.elapsed() < EVENTFUL);
         tokio::time::sleep(if is_often { POLL_OFTEN } else { POLL_SELDOM }).await;

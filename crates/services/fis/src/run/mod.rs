@@ -1,4 +1,4 @@
-//! Running experiments, and ending those whose gateway is gone.
+//! Runs FIS experiments, and ends those whose gateway has died.
 
 mod action;
 mod runner;

@@ -23,7 +23,8 @@ pub(crate) async fn sweep(region: Arc<FisRegion>) {
     let mut heard = Heard::new();
     loop {
         tokio::time::sleep(SWEEP_EVERY).await;
-        // No heartbeat can be written without a catalog quorum, so the timeouts restart after a failure.
+        // After a failed read, restart the experiments' heartbeat timeouts. Without a catalog quorum, even a live gateway cannot
+        // write its heartbeat.
         heard = listen(&region, &heard).await.unwrap_or_else(|error| {
             tracing::warn!(%error, "the running experiments cannot be read");
             Heard::new()

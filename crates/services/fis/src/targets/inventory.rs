@@ -34,7 +34,7 @@ impl Apis<'_> {
         }
     }
 
-    /// The items of all pages of `Describe{item}s`.
+    /// Calls the action `Describe{item}s` of a Query API, and returns the items from all pages of its response.
     async fn describe(&self, api: QueryApi, item: &str) -> Result<Vec<Value>, Refused> {
         let action = format!("Describe{item}s");
         let path = format!("{item}s.{item}");

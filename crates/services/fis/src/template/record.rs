@@ -13,7 +13,7 @@ use quorate_control::Record;
 /// The longest duration of an FIS action, as at AWS. AWS's minimum of one minute is not enforced, so that tests can be quicker.
 const DURATION_MAX: Duration = Duration::from_secs(12 * 3_600);
 
-/// A template. Id in the catalog: its own, as in `EXT1a2b3c4d5e6f7a8b`.
+/// An FIS experiment template. Its catalog id is the template's id, as in `EXT1a2b3c4d5e6f7a8b`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Template {
     pub(crate) plan: Plan,

@@ -1,4 +1,4 @@
-//! The table from IAM's actions to their handlers.
+//! Maps IAM's API actions to their handlers.
 
 use crate::account::Account;
 use crate::api::model::Op;

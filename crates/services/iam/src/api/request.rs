@@ -1,4 +1,5 @@
-//! One request, the entity that it names, and the parts of answers that handlers share.
+//! The context of one IAM request: its parameters, the user, group, role or policy that it names, and response helpers that
+//! handlers share.
 
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ pub(super) struct Request<'a> {
     pub(super) action: Op,
     pub(super) input: &'a Input,
     pub(super) caller: Arc<AccessKey>,
-    /// The kind of entity that the action is authorized against.
+    /// The kind of IAM entity (user, group, role or policy) whose ARN the action is authorized against.
     pub(super) kind: Kind,
 }
 

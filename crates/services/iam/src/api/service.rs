@@ -24,7 +24,7 @@ const NAMESPACE: &str = "https://iam.amazonaws.com/doc/2010-05-08/";
 
 /// IAM, which is the same in every region.
 pub struct IamService {
-    /// The entities.
+    /// The store of IAM users, groups, roles and policies.
     pub directory: Arc<Directory>,
     /// Whether this service handles IAM calls even if the `forward` setting has an external endpoint for IAM.
     pub is_preferred: bool,

@@ -1,4 +1,4 @@
-//! STS: the caller's identity, and temporary keys.
+//! The STS API, which reports the caller's identity and issues temporary credentials.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ const HOUR_S: u64 = 3_600;
 
 /// The token service. It reads only local catalog views, so it works without a quorum.
 pub struct StsService {
-    /// The keys and roles.
+    /// The IAM directory, in which STS looks up access keys and roles.
     pub directory: Arc<Directory>,
     /// Whether this is test mode, in which an unknown access key is an administrator's.
     pub is_for_tests: bool,

@@ -15,7 +15,8 @@ use crate::model::{Entry, Turn};
 const TURN: &str = "turn";
 /// The size limit of all IAM entities. Every process of a region holds a copy of the catalog.
 const BYTES_MAX: usize = 8 << 20;
-/// The number of deletion tombstones kept. A region that misses more deletions than this resurrects the oldest deleted entities.
+/// The number of tombstones kept for deleted IAM entities. A region that misses more deletions than this resurrects the oldest
+/// deleted entities.
 const DELETIONS_KEPT: usize = 5_000;
 const COPY_WAIT: Duration = Duration::from_secs(2);
 const COPY_EVERY: Duration = Duration::from_secs(5);
@@ -40,7 +41,7 @@ impl Directory {
         Err(failure)
     }
 
-    /// Runs `edit` on the newest entities, and stores whatever it has changed.
+    /// Runs `edit` on the account's latest IAM entities, and commits its changes.
     ///
     /// # Errors
     /// If `edit` fails, no region has a quorum, or the account's size limit is reached.

@@ -1,4 +1,4 @@
-//! The keys with which a service acts for its caller, or as a role.
+//! The access keys that a service uses to call other services, on its caller's behalf or under an IAM role.
 
 use std::sync::Arc;
 

@@ -24,7 +24,8 @@ pub struct AccessKey {
     pub secret: Secret,
     /// The account that owns the key.
     pub account: AccountId,
-    /// How often the key, or the key that issued it, was deactivated. A console session ends when this changes.
+    /// The number of times that this access key, or the key that issued it, was deactivated. A web console session ends when this
+    /// changes.
     pub deactivations: u64,
     pub(crate) permissions: Permissions,
     pub(crate) session: Option<Session>,
@@ -45,7 +46,8 @@ impl AccessKey {
     }
 }
 
-/// Finds keys in the local views of some catalogs, and changes entities in them.
+/// The store of IAM entities in the regions' catalogs. It looks up access keys in their local views, and commits changes of
+/// entities to them.
 pub struct Directory {
     pub(super) catalogs: Vec<Catalog>,
     state: Mutex<State>,
@@ -104,7 +106,7 @@ impl Directory {
         Ok(state)
     }
 
-    /// The entities, possibly slightly stale.
+    /// The account's IAM entities from the local catalog views, possibly slightly stale.
     pub(crate) fn account(&self) -> Result<Arc<Account>> {
         Ok(self.state()?.account.clone())
     }

@@ -1,4 +1,4 @@
-//! The keys and entities of all regions that a process sees, as one account.
+//! The IAM directory. It presents the access keys and IAM entities of all regions that a process sees as one account.
 
 mod change;
 mod delegation;

@@ -44,7 +44,7 @@ pub enum Enforcement {
 /// An authenticated key, and the connection that its call came over.
 #[derive(Clone)]
 pub struct Caller {
-    /// The key.
+    /// The access key that signed the call.
     pub key: Arc<AccessKey>,
     /// The client's address.
     pub source: Option<IpAddr>,
@@ -90,7 +90,7 @@ pub(super) struct Case<'a> {
     pub(super) circumstances: Circumstances<'a>,
     pub(super) needs: Result<Vec<Need>, FrontDoorError>,
     pub(super) request_id: &'a str,
-    /// The call, if its parameters may be recorded.
+    /// The API call, if its parameters may be written to the audit trail.
     pub(super) call: Option<&'a Call>,
 }
 
@@ -118,7 +118,8 @@ impl Gate {
         })
     }
 
-    /// Whether test mode refuses an unknown key: it has the form of IAM's keys, and policies are enforced.
+    /// Whether test mode refuses this unknown access key id. It does if IAM policies are enforced, and the id looks like one that
+    /// IAM or STS issues.
     #[must_use]
     pub fn refuses_in_tests(&self, id: &str) -> bool {
         self.enforces() && (id.starts_with("AKIA") || id.starts_with("ASIA"))
@@ -200,8 +201,8 @@ impl Gate {
         })
     }
 
-    /// Has the service that owns each resource complete the required permissions that need a lookup. Also decides which permissions
-    /// need an explicit Allow.
+    /// Completes a call's required permissions before they are evaluated. The service that owns each resource adds the context that
+    /// needs a lookup, such as tags. Also decides which permissions need an explicit Allow.
     async fn complete(
         &self,
         region: &RegionName,

@@ -14,7 +14,7 @@ use quorate_wire::sigv4::{Verifier, session_token};
 use crate::gate::calls::{Case, Gate};
 
 impl Gate {
-    /// The check that agents run at each login.
+    /// Returns the function with which agents verify an IAM token and its permissions, at each login to a database or cache.
     #[must_use]
     pub fn login_check(self: Arc<Self>) -> LoginCheck {
         let verifier = Verifier::default();

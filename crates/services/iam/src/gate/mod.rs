@@ -1,4 +1,4 @@
-//! The one place where calls are authorized and recorded: those of the API and the console, forwarded ones, and logins.
+//! Authorizes and audits every call in one place: API calls, the console's calls, forwarded calls, and logins.
 
 mod calls;
 mod forwarded;

@@ -9,7 +9,8 @@ use super::*;
 use crate::model::{Entry, Turn};
 use crate::{AccessKeyRecord, Directory};
 
-/// Each fixture has a secret key and a token, which expires in the year 2200.
+/// Session credentials that released versions issued. Each fixture has a secret access key, and a session token that expires in the
+/// year 2200.
 const OF_ROLE: &str = include_str!("../../fixtures/role-session-1");
 const OF_USER: &str = include_str!("../../fixtures/user-session-1");
 const OF_ADMINISTRATOR: &str = include_str!("../../fixtures/administrator-session-1");

@@ -1,4 +1,4 @@
-//! The queries and the times of a request, checked.
+//! Parses and validates the metric queries and the time range of a Performance Insights request.
 
 use std::collections::BTreeMap;
 
@@ -124,7 +124,8 @@ impl Input {
         Ok(queries)
     }
 
-    /// The dimensions of `GetDimensionKeyDetails`, which may be named without their group.
+    /// The dimensions whose details a `GetDimensionKeyDetails` request asks for. The request may name them without their group's
+    /// prefix.
     pub(super) fn details(&self) -> Result<Vec<&'static Dimension>, Refusal> {
         let Some(group) = self.group.text() else {
             return Ok(Vec::new());
@@ -140,7 +141,7 @@ impl Input {
         Ok(vec![statement])
     }
 
-    /// Every dimension that the request returns or filters by.
+    /// Every dimension that the Performance Insights request returns or filters by.
     pub(super) fn dimensions(&self) -> Result<Vec<&'static Dimension>, Refusal> {
         let queries = self.queries()?;
         let mut all = self.details()?;

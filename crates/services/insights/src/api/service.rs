@@ -28,7 +28,8 @@ impl InsightsService {
             })
     }
 
-    /// Statement texts need `pi:GetDimensionKeyDetails`, whichever action shows them.
+    /// The IAM permissions that a Performance Insights call requires. Any action that returns SQL text also needs
+    /// `pi:GetDimensionKeyDetails`.
     pub(super) async fn needs_for(
         &self,
         call: &Call,
@@ -65,7 +66,7 @@ impl InsightsService {
 impl Api for InsightsService {
     const SIGNING_NAME: &'static str = "pi";
     const FORMAT: Format = Format::Any("http://pi.amazonaws.com/doc/2018-02-27/");
-    // AWS does not tell an unknown instance from a forbidden one.
+    // As at AWS, an unknown DB instance gets the same error code as one that the caller may not access.
     const CODES: Codes = Codes {
         not_found: bad("NotAuthorizedException"),
         ..Codes::with_invalid("InvalidArgumentException")

@@ -94,7 +94,7 @@ impl Request<'_> {
             .map_or(Ok(()), |_| Err(Refusal::NotOffered("Recipient".into())))
     }
 
-    /// The id of the key that made the request's ciphertext.
+    /// The id of the KMS key that encrypted the request's `CiphertextBlob`.
     pub(super) fn ciphertexts_key(&self) -> Result<String, Refusal> {
         let blob = decoded(&self.input.ciphertext_blob, CIPHERTEXT_BYTES_MAX)?;
         Ok(Ciphertext::parse(&blob)

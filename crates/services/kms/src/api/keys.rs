@@ -1,4 +1,4 @@
-//! The life of a key: creation, description, state and deletion.
+//! KMS's API operations that create, describe, enable, disable and delete keys.
 
 use quorate_wire::frame::{Refusal, Reply, date};
 use serde_json::{Value, json};
@@ -86,7 +86,7 @@ impl Request<'_> {
         } })
     }
 
-    /// The items of `ListKeys`.
+    /// The entries of a `ListKeys` response, each with its key's id.
     pub(super) fn key_entries(&self) -> Result<Vec<(String, Value)>, Refusal> {
         let mut entries = Vec::new();
         self.view().visit(|id, _, key: &KmsKey| {

@@ -49,7 +49,8 @@ impl Request<'_> {
                 Ok((key, id)) => on_key(self.view(), operation, &key)?.under(Some(
                     key.record.access.grants[id].retirement(self.call.account.as_str()),
                 )),
-                // Ignore the lookup's error here: the handler reports it after authorization.
+                // If the grant cannot be found, require the operation's usual permission. The handler reports the error after
+                // authorization.
                 Err(_) => own()?,
             },
             Op::DescribeKey
@@ -136,7 +137,7 @@ impl Request<'_> {
             ))
     }
 
-    /// The permissions needed on the alias, on its old key and on its new key.
+    /// The IAM permissions that a KMS alias operation needs: on the alias, on the key that it names, and on its new target key.
     fn alias_needs(&self, action: String) -> Result<Vec<Need>, Refusal> {
         let alias = self.input.alias_name.text();
         let mut needs = vec![Need::new(action, self.arn(alias.unwrap_or("alias/*")))];

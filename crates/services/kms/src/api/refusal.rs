@@ -1,4 +1,4 @@
-//! The refusals that only KMS has.
+//! The API errors that are specific to KMS.
 
 use quorate_wire::frame::Refusal;
 

@@ -62,7 +62,7 @@ impl Request<'_> {
         }
     }
 
-    /// A user's key or a managed one, by any of its names.
+    /// Looks up a customer-managed or AWS-managed KMS key by its id, ARN or alias.
     pub(super) fn any_key(&self, name: &str) -> Result<Stored<KmsKey>, Refusal> {
         let arn = self.arn_of(name);
         if let Some(id) = MANAGED.into_iter().find(|id| self.arn(id) == arn) {
@@ -85,7 +85,7 @@ impl Request<'_> {
         })
     }
 
-    /// The key of `KeyId`, to be read.
+    /// Looks up the KMS key that the request's `KeyId` names, for an operation that does not modify the key.
     pub(super) fn key(&self) -> Result<Stored<KmsKey>, Refusal> {
         self.any_key(self.input.key_id.required()?)
     }
@@ -127,7 +127,7 @@ impl Request<'_> {
     pub(super) fn living_key(&self, member: &Member<String>) -> Result<Stored<KmsKey>, Refusal> {
         let key = self.key_by_id(member)?;
         match key.record.state {
-            // Terraform matches this message.
+            // Terraform looks for the words "is pending deletion" in this error.
             KeyState::PendingDeletion(_) => {
                 Err(invalid_state(&key.record.arn, "is pending deletion"))
             }

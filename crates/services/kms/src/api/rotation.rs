@@ -24,7 +24,8 @@ impl Request<'_> {
             .within(90..=2_560)?
             .unwrap_or(365);
         let stored = self.rotatable_key()?;
-        // Keep the period's start, so that a tool that repeats this call does not postpone the rotation forever.
+        // Keep the start of the current rotation period. Otherwise a tool that repeats `EnableKeyRotation` would postpone the
+        // rotation forever.
         let since = stored
             .record
             .rotation

@@ -34,7 +34,7 @@ use crate::model::{
 
 /// The polling interval for new log.
 const POLL_EVERY: Duration = Duration::from_secs(5);
-/// Pause after a failure.
+/// The backoff after archiving the WAL or binlog has failed.
 const PAUSE: Duration = Duration::from_secs(10);
 /// The delay before a new log chain begins after a gap, so that a persistent fault does not create a flood of chains.
 const PAUSE_AFTER_GAP: Duration = Duration::from_secs(1);
@@ -105,8 +105,8 @@ struct Run {
     at: LogPlace,
     /// Every commit acknowledged before this time is archived. None until the first log file is stored.
     until: Option<UnixMillis>,
-    /// The engine's summary of its finished transactions at the last archiving. While it is unchanged, no new commit needs
-    /// archiving.
+    /// The token from `SqlServer::ended` when the log was last archived. While it is unchanged, no transaction has ended, so no new
+    /// commit needs archiving.
     ended: String,
 }
 
@@ -227,8 +227,8 @@ impl Run {
             ended: String::new(),
         };
         if begins {
-            // Start the log chain with an empty file, to test the archive. If even that cannot be stored, the engine retains no log
-            // for archiving.
+            // Start the chain of archived log with an empty file, to test the archive. If even that cannot be stored, the engine
+            // retains no WAL or binlog for archiving.
             run.source.server.release_archived(&run.at).await?;
             let nothing = Logged {
                 parts: Vec::new(),
@@ -330,7 +330,7 @@ impl Run {
             .any(|(_, snapshot)| snapshot.created_at > self.folder_since))
     }
 
-    /// Uploads one log file to the archive, and records it in the catalog.
+    /// Uploads a range of the WAL or binlog to the archive as one file, and records that file in the catalog.
     async fn store(
         &mut self,
         what: Logged<LogPlace>,

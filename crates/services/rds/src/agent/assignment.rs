@@ -18,7 +18,7 @@ use crate::offerings::AUDIT_OPTION;
 use crate::parameters::WantedParameters;
 use crate::proxies::Interruption;
 
-/// A snapshot of the catalog's records about a member's instance.
+/// The catalog records that an agent needs to run one server of a DB instance, as read in one poll.
 pub(crate) struct Assignment {
     stored: Stored<Instance>,
     pub(crate) group: Option<ParameterGroup>,
@@ -27,7 +27,7 @@ pub(crate) struct Assignment {
     pub(crate) source: Option<Instance>,
     /// The resource ids of this instance's read replicas.
     pub(crate) replicas: Vec<String>,
-    /// Whether the primary's node is being decommissioned.
+    /// Whether the node of the DB instance's primary is being decommissioned.
     primary_leaves: bool,
 }
 
@@ -102,7 +102,8 @@ impl Assignment {
         &self.stored.record
     }
 
-    /// Whether the primary should wait for a standby: always with Multi-AZ, else while it hands over to another node.
+    /// Whether the DB instance's primary should have a synchronous standby. That holds with Multi-AZ, and while the primary's node
+    /// is being decommissioned, so that another node can take over.
     pub(crate) fn wants_standby(&self) -> bool {
         self.instance().settings.multi_az || self.primary_leaves
     }
@@ -138,7 +139,8 @@ impl Assignment {
         Ok(host.catalog.commit(txn).await.map(|_| ())?)
     }
 
-    /// The primary that this member should follow, when it can be followed.
+    /// The primary that this server should replicate from: its own instance's for a standby, and its source's for a read replica.
+    /// None while that primary cannot be replicated from.
     pub(crate) fn upstream(&self, role: Role) -> Option<UpstreamFacts> {
         let followed = match role {
             Role::Standby => self.instance(),
@@ -167,8 +169,8 @@ impl Assignment {
         self.write(host, None, true, |_| {}).await
     }
 
-    /// Applies `change` to the instance's record, and emits `draft` as an event. With `insist`, both are written even if nothing
-    /// changed.
+    /// Applies `change` to the DB instance's record, and emits `draft` (a message and its category) as an event. With `insist`,
+    /// both are written even if the record is unchanged.
     pub(crate) async fn write(
         &self,
         host: &AgentHost,

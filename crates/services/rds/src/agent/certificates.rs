@@ -16,7 +16,8 @@ const DOING: &str = "make a certificate";
 /// Keeps a member's certificates up to date while replicas come and go.
 #[derive(Default)]
 pub struct Certificates {
-    /// The TLS trust settings at the last poll. The certificate files, and any server started since, are at least as new.
+    /// The inputs from which the server's TLS certificates were made at the last poll. The certificate files, and any server
+    /// started since, reflect at least these.
     current: Option<Trust>,
     /// The revision of the region's host directory at the last poll. A new host adds a name to the certificates.
     directory: Option<Revision>,

@@ -34,7 +34,8 @@ pub fn disk_of(path: &Path) -> Option<Disk> {
 }
 
 impl Member {
-    /// Whether a follower reports its disk as full. A standby does so if it has too little space to be promoted.
+    /// Whether this standby or read replica should report its disk as full. A standby does so as soon as it has too little space to
+    /// be promoted.
     pub(super) fn follower_lacks_space(&self, facts: &MemberFacts) -> bool {
         if facts.is_replica {
             return self.data.is_disk_full;
@@ -42,8 +43,8 @@ impl Member {
         disk_of(self.paths.root()).is_some_and(|disk| !disk.has_space_to_lead())
     }
 
-    /// Keeps a standby or replica stopped while its disk is nearly full. Returns true if the caller must skip `step`. The primary
-    /// sees this as a crash of the follower. A follower without an upstream keeps running: it receives nothing, and may have to
+    /// Keeps a standby or read replica stopped while its disk is nearly full, which its primary sees as a crash. Returns true if
+    /// the caller must skip `step`. One that has no primary to replicate from keeps running: it receives no data, and may have to
     /// take over.
     pub(super) async fn pause_follower(
         &mut self,

@@ -30,7 +30,7 @@ pub enum StepError {
     /// A catalog operation failed.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
-    /// The requested configuration cannot be worked out.
+    /// The engine's configuration cannot be derived from the instance's requested settings.
     #[error("the configuration cannot be computed: {0}")]
     Configuration(String),
     /// No engine version on this host can run the data. The message includes the remedy.

@@ -1,4 +1,5 @@
-//! The operations that the agent needs of an engine. `postgres` and `mysql` implement them, and the rest of the agent calls only these.
+//! The traits through which the RDS agent controls a database engine. The modules `postgres` and `mysql` implement them, and the
+//! rest of the agent calls only these.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -42,7 +43,7 @@ pub(crate) trait InstanceEngine: Sync {
         version: &str,
     ) -> Result<Vec<SettingInfo>, String>;
 
-    /// Makes an empty database.
+    /// Initializes an empty database in the member's data folder.
     async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 
     /// Whether a starting primary must wait for its synchronous standby from its very first commit.

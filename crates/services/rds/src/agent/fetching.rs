@@ -17,7 +17,7 @@ use crate::model::{Restore, SnapshotObject};
 use crate::packs;
 
 impl Member {
-    /// Restores the initial data of a new instance.
+    /// Fills a restored DB instance's data folder: fetches its snapshot, and replays archived log if the restore has any.
     pub(crate) async fn lay_down(
         &self,
         assignment: &Assignment,

@@ -23,14 +23,14 @@ use crate::events::ResourceOwner;
 
 const UNBROKEN: &str = "no holder of the lock panics";
 
-/// The configuration of an agent.
+/// The configuration of a node's RDS agent.
 #[derive(Debug, Clone)]
 pub struct AgentConfig {
-    /// The node.
+    /// The node on which the agent runs.
     pub node: NodeId,
     /// The region and account that own the resources, for ARNs in events.
     pub owner: ResourceOwner,
-    /// Where engines listen.
+    /// The IP address on which the node's database servers listen.
     pub engine_ip: IpAddr,
     /// The addresses and host names of the gateways' endpoints, which go into the engines' TLS certificates.
     pub endpoint_names: Vec<String>,
@@ -38,7 +38,7 @@ pub struct AgentConfig {
     pub folder: PathBuf,
     /// The folder that holds the log files of this node's Aurora cluster members.
     pub clusters: PathBuf,
-    /// How long a standby may be unresponsive before the primary stops waiting for it.
+    /// How long a synchronous standby may be unresponsive before the primary's commits stop waiting for it.
     pub standby_loss: Duration,
     /// The bytes that count as a gibibyte of `AllocatedStorage`.
     pub storage_gib_bytes: u64,
@@ -48,7 +48,7 @@ pub struct AgentConfig {
 pub struct AgentHost {
     /// The agent's configuration.
     pub config: AgentConfig,
-    /// The catalog.
+    /// The client of the region's catalog.
     pub catalog: Catalog,
     /// The node's lease.
     pub lease: Lease,
@@ -81,7 +81,7 @@ pub struct AgentHost {
 }
 
 impl AgentHost {
-    /// Creates the agent's shared state.
+    /// Creates the state that all of a node's DB instances share in its RDS agent.
     #[must_use]
     pub fn new(
         config: AgentConfig,

@@ -69,14 +69,15 @@ impl Member {
                     || self.is_behind_standby(assignment).await?,
             )
         };
-        // An engine that this process has just stopped cleanly has lost nothing.
+        // Skip the check for lost commits if this agent process has just stopped the engine cleanly, which loses nothing.
         if !topology.is_serving() || self.restarts_as.is_none() {
             return Ok(false);
         }
         match is_behind.await {
             Ok(true) => {}
             Ok(false) => return Ok(false),
-            // A crash can leave files that only the engine's recovery understands.
+            // If the log cannot be read, start the primary anyway. A crash can leave files that only the engine's own recovery
+            // understands.
             Err(error) => {
                 tracing::warn!(instance = %assignment.id(), %error, "the primary's log cannot be compared before its start");
                 return Ok(false);

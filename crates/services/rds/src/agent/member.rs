@@ -33,7 +33,7 @@ use crate::decide::member::MemberStep;
 use crate::decide::stream::StreamWatch;
 use crate::model::{DataReport, EngineState, Instance, MemberReport, Takeover};
 
-/// The running engine of a member.
+/// The running database server of a node's copy of a DB instance (a member).
 pub(crate) struct Engine {
     pub(crate) server: Server,
     /// Whether the engine runs as the primary, and so accepts writes.
@@ -53,7 +53,7 @@ pub(crate) struct Engine {
     pub(crate) caveats: BTreeSet<Caveat>,
     pub(crate) archiving: Option<Archiving>,
     pub(crate) summing: Option<Summing>,
-    /// The upkeep of PostgreSQL's logical replication slots, on a primary and on a standby.
+    /// Saves a PostgreSQL primary's logical replication slots for a failover. The next field retains their WAL on a standby.
     pub(crate) slot_recorder: SlotRecorder,
     pub(crate) slot_retention: SlotRetention,
     /// Whether the engine may run only while the node holds its lease.
@@ -62,7 +62,8 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    /// Wraps a started server. With `fenced`, it may run only while the node holds its lease.
+    /// Creates the agent's state for a started database server. With `fenced`, the server may run only while the node holds its
+    /// lease.
     pub(crate) fn new(
         server: Server,
         leads: bool,
@@ -156,7 +157,7 @@ pub(crate) struct Member {
     pub(crate) snapshot_turn: Option<Turn>,
     /// The catalog keys that this member's reconcile loop watches.
     pub(crate) inputs: Vec<String>,
-    /// Whether a requested reboot is in progress.
+    /// Whether the member's engine is restarting for a requested reboot.
     pub(crate) rebooting: bool,
     /// The reason for an unrequested restart of the engine; none once it serves.
     pub(crate) restarts_as: Option<&'static str>,
@@ -249,7 +250,7 @@ impl Member {
         self.stream.started();
     }
 
-    /// Forgets an engine that has ended.
+    /// Clears the member's state that belongs to its database server, after that server has exited.
     pub(crate) fn drop_engine(&mut self) {
         self.host.servers().remove(&self.resource_id);
         self.engine = None;

@@ -17,7 +17,8 @@ use crate::clusters::model::Cluster;
 use crate::model::{Instance, Role, cluster_named};
 use crate::offerings::{InstanceClass, find_class};
 
-/// The dimensions under which a DB instance is reported. `cluster` is its cluster's identifier, and whether it writes.
+/// The CloudWatch dimensions under which a DB instance's metrics are reported. `cluster` has the identifier of its DB cluster, if
+/// any, and whether the instance is that cluster's writer.
 #[must_use]
 pub fn metric_subjects(instance: &str, cluster: Option<(&str, bool)>) -> Vec<Subject> {
     let rds = Subject::new("AWS/RDS");
@@ -76,7 +77,8 @@ async fn watch(host: Arc<AgentHost>, resource_id: String, server: std::sync::Wea
     }
 }
 
-/// The DB instance that an engine's metrics belong to; none for a standby, which users do not see.
+/// Looks up the DB instance under which an engine's CloudWatch metrics are reported. None for a Multi-AZ standby, which users do
+/// not see.
 fn named(host: &AgentHost, resource_id: &str) -> Result<Option<Named>, CatalogError> {
     let view = host.catalog.view();
     let node = &host.config.node;
@@ -128,7 +130,7 @@ fn named(host: &AgentHost, resource_id: &str) -> Result<Option<Named>, CatalogEr
         .or(cluster.and_then(of_cluster)))
 }
 
-/// The previous readings of one engine's cumulative counters.
+/// The previous readings of one database engine's cumulative counters, from which its metrics' rates are computed.
 #[derive(Default)]
 struct Last {
     usage: Option<(Instant, Usage)>,

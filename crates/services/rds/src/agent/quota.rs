@@ -33,7 +33,7 @@ const EVENTS_APART: Duration = Duration::from_secs(60);
 /// An Aurora member has twice its class's memory for temporary files, and at least this.
 const LOCAL_GIB_MIN: u32 = 20;
 
-/// The space for the temporary files of an Aurora member.
+/// The storage quota for an Aurora instance's temporary files: twice its class's memory, and at least `LOCAL_GIB_MIN`.
 pub(super) fn local_storage(host: &AgentHost, class: Option<&InstanceClass>) -> Allocation {
     let memory_gib = class.map_or(0, |class| class.memory_bytes >> 30);
     Allocation {

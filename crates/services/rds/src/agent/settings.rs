@@ -75,7 +75,8 @@ impl Member {
         listen_address(&self.host, known)
     }
 
-    /// The connection settings for an upstream, with this member's replication slot.
+    /// The settings with which this standby or read replica connects to the primary that it replicates from, including its
+    /// replication slot.
     pub(crate) fn upstream(&self, instance: &Instance, facts: &UpstreamFacts) -> Upstream {
         let own_instance = facts.lineage.resource_id == self.resource_id;
         let slot = if own_instance {
@@ -136,7 +137,7 @@ impl Member {
         }
     }
 
-    /// The engine's IAM token configuration.
+    /// The PostgreSQL server's configuration for logins with IAM tokens.
     pub(crate) fn token_logins(
         &self,
         instance: &Instance,
@@ -151,7 +152,7 @@ impl Member {
         self.host.token_logins(version, master, &self.resource_id)
     }
 
-    /// Makes the folder ready and puts fresh certificates there.
+    /// Creates the database server's folder, encrypted if the instance is, and writes new TLS certificates into it.
     pub(crate) fn prepare_folder(&self) -> Result<(), EngineError> {
         self.encrypted_folder.make()?;
         self.prepare_place(&self.paths)

@@ -20,7 +20,7 @@ use crate::model::{
 };
 use crate::packs::PacksError;
 
-/// How often a snapshot is tried before it has failed.
+/// The number of failed attempts after which a DB snapshot counts as failed.
 const FAILURES_MAX: u32 = 3;
 
 /// Why a snapshot was not taken, or not restored.

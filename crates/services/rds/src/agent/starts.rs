@@ -26,7 +26,7 @@ const REST_MAX: Duration = Duration::from_secs(60);
 /// How long an engine may fail to start before the instance is marked as failed. A full disk or a port in use may be temporary.
 const FAILED_AFTER: Duration = Duration::from_secs(8);
 
-/// The failed starts of an engine that does not come up, or only without some parameters.
+/// Tracks an engine's failed starts: the backoff between attempts, and the parameters that are withheld so that it can start.
 #[derive(Debug, Default)]
 pub(crate) struct Starts {
     /// The configuration that was tried. A changed one is tried without backoff.
@@ -74,7 +74,8 @@ impl Starts {
     }
 }
 
-/// A fingerprint of the inputs of an engine's start that users can change: version, class, pending operation and parameters.
+/// A fingerprint of everything that a user can change about an engine's start: its version, instance class, requested operation and
+/// parameters.
 fn wish(instance: &Instance, group: Option<&ParameterGroup>) -> String {
     let digest = WantedParameters::of(instance, group).map(|wanted| wanted.digest());
     let settings = &instance.settings;
@@ -85,7 +86,7 @@ fn wish(instance: &Instance, group: Option<&ParameterGroup>) -> String {
 }
 
 impl Member {
-    /// Starts the engine, if need be without the parameters that keep it from starting.
+    /// Starts the database engine. If some parameters keep it from starting, starts it without those.
     pub(crate) async fn start(
         &mut self,
         assignment: &Assignment,
@@ -122,8 +123,8 @@ impl Member {
         Ok(())
     }
 
-    /// Abandons the switchover for a class or version change, because the standby does not start with it. The primary restarts in
-    /// place instead.
+    /// Abandons the failover that was to apply a new instance class or version, because the standby fails to start with that. The
+    /// primary is rebooted in place instead.
     async fn give_up_renewal(&self, assignment: &Assignment) -> Result<(), StepError> {
         if assignment.instance().order != Some(Order::RenewStandby) {
             return Ok(());
@@ -178,7 +179,7 @@ impl Member {
             .set_state(&assignment, MemberState::Failed, event)
             .await
         {
-            // The next failure retries the report.
+            // Only log the error: the engine's next failed step records the failure in the catalog again.
             tracing::warn!(instance = %assignment.id(), error = %e, "a failure was not recorded");
         }
     }

@@ -31,7 +31,7 @@ impl Analyzing {
         }))
     }
 
-    /// Whether the statistics have been gathered. Must not be called again after it returns true.
+    /// Whether gathering the planner statistics after an upgrade has finished. Must not be called again after it returns true.
     ///
     /// # Errors
     /// If gathering the statistics failed. The caller must start it again.

@@ -1,4 +1,4 @@
-//! The reconcile steps of a member, one function each. Each may be interrupted anywhere and retried.
+//! The RDS agent's reconcile steps for one member of an instance, one function each. Each may be interrupted anywhere and retried.
 
 use std::time::Duration;
 
@@ -307,7 +307,8 @@ impl Member {
         Ok(())
     }
 
-    /// Writes that the standby is not in sync. Like [`Assignment::claim`], this fences earlier conditional writes.
+    /// Records in the catalog that the standby is not in sync. Like [`Assignment::claim`], this write makes earlier conditional
+    /// writes fail if they are still in flight.
     async fn withdraw(
         &self,
         assignment: &Assignment,

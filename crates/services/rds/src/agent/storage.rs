@@ -20,7 +20,7 @@ use crate::model::DataReport;
 
 /// The pause between storage measurements, as a multiple N of the time that one takes. Measuring thus uses at most 1/N of a core.
 const REST: u32 = 50;
-/// The assumed maximum write rate, which sets how soon free storage is measured again.
+/// The assumed maximum rate at which a database fills its storage. It determines how soon free storage is measured again.
 const FILLED_BYTES_A_SECOND: u64 = 1 << 30;
 const REST_MAX: Duration = Duration::from_secs(20);
 /// The extra pause between measurements on a node with many members, while its disk shows little growth.
@@ -42,7 +42,7 @@ struct Measured {
     took: Duration,
 }
 
-/// The measurements of a member's data.
+/// Tracks the storage that a node's copy of a DB instance uses, and whether that storage is full.
 #[derive(Debug, Default)]
 pub(crate) struct DataWatch {
     measuring: Option<JoinHandle<Measured>>,
@@ -52,20 +52,20 @@ pub(crate) struct DataWatch {
     disk_filled_bytes: u64,
     table_bytes: Option<u64>,
     log_bytes: Option<u64>,
-    /// The bytes that count against the storage.
+    /// The last measured size that counts against the instance's allocated storage.
     bytes: Option<u64>,
     free_bytes: Option<u64>,
     grown_bytes: u64,
     last_hour: LastHour,
     /// Whether the instance's allocated storage is full, so that clients should be read-only.
     is_used_up: bool,
-    /// Whether the node's disk is down to its reserved space, which also makes clients read-only.
+    /// Whether only the reserve is left of the node's disk space. That makes clients read-only, as full allocated storage does.
     pub(crate) is_disk_full: bool,
     pub(crate) temporary_space: watch::Sender<TemporarySpace>,
     /// When binary logs were last compared with the free storage, and whether users were told of a removal.
     pub(crate) logs_checked_at: Option<Instant>,
     pub(crate) has_reported_purge: bool,
-    /// When clients were last made read-only, by PostgreSQL's clock.
+    /// When clients were last made read-only for lack of storage, by the PostgreSQL server's clock.
     pub(crate) read_only_at: Option<String>,
 }
 
@@ -78,7 +78,7 @@ impl Drop for DataWatch {
 }
 
 impl DataWatch {
-    /// Whether the storage cannot fill up between two polls of an idle member.
+    /// Whether so much storage is free that it cannot fill up between two polls of an idle member.
     pub(crate) fn has_ample_space(&self) -> bool {
         self.free_bytes > Some(6 * FILLED_BYTES_A_SECOND)
     }

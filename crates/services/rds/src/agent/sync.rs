@@ -14,9 +14,9 @@ use crate::agent::settings::application_name;
 use crate::decide::sync::{SyncFacts, SyncStep, decide_sync};
 use crate::model::{Order, Topology};
 
-/// The timeout for the sync barrier, which verifies that every commit waits for the standby.
+/// The timeout for enabling synchronous replication, which includes verifying that every commit waits for the standby.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);
-/// The timeout for commits to stop waiting for the standby.
+/// The timeout for disabling synchronous replication, until no commit waits for the standby.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The part of the standby timeout (`standby_loss`) that allows for a slow reply. It is not granted to a standby whose node has
@@ -29,13 +29,13 @@ const UNSEEN_MAX: Duration = Duration::from_millis(500);
 /// One incarnation of a standby: a fresh copy starts another.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct StandbyIncarnation {
-    /// The standby's `application_name` in PostgreSQL.
+    /// The `application_name` under which the standby connects to a PostgreSQL primary.
     pub(crate) name: String,
     incarnation: u32,
 }
 
 impl StandbyIncarnation {
-    /// The standby that a topology has, if it has one.
+    /// Identifies the current incarnation of a DB instance's standby; none if its topology has no standby.
     pub(crate) fn of(topology: &Topology) -> Option<StandbyIncarnation> {
         topology.standby().map(|(node, member)| StandbyIncarnation {
             name: application_name(node),
@@ -55,17 +55,17 @@ pub(crate) struct Seen {
     pub(crate) is_near: bool,
 }
 
-/// The standby as it was last seen.
+/// A primary's tracking of its synchronous standby across polls.
 #[derive(Debug, Default)]
 pub(crate) struct SyncWatch {
-    /// The standby that the engine waits for.
+    /// The standby whose acknowledgement the primary's commits wait for.
     pub(crate) waits_for: Option<StandbyIncarnation>,
     /// Whether an in-sync declaration was sent to the catalog, and has not been withdrawn since.
     declared: bool,
     pub(crate) progress: Option<u64>,
     /// The last seen count of MariaDB's commits that completed without the standby's acknowledgement.
     pub(crate) alone: u64,
-    /// When the standby was last caught up or making progress.
+    /// When a poll last found the standby caught up or making progress.
     well_at: Option<Instant>,
     /// Whether the standby had caught up or made progress at the last poll.
     pub(crate) is_well: bool,

@@ -20,7 +20,7 @@ pub(super) const PACKED: &str = "data.tar.gz";
 /// An engine's method of copying its data for one snapshot attempt.
 #[async_trait]
 pub(crate) trait Source: Send {
-    /// Copies the data into the archive.
+    /// Copies the database's data into the archive, as one snapshot attempt.
     async fn take(self: Box<Self>, attempt: &Attempt) -> Result<Taken, SnapshotError>;
 }
 
@@ -31,7 +31,7 @@ pub(crate) struct Wanted<'a> {
     pub(crate) place: &'a MemberPaths,
     /// Whether the snapshot streams to the archive, without a copy on the node's disk.
     pub(crate) streams: bool,
-    /// The end of the archived log.
+    /// The position up to which the instance's WAL or binlog is archived, if any is.
     pub(crate) archived: Option<&'a LogPlace>,
 }
 
@@ -39,7 +39,8 @@ pub(crate) struct Wanted<'a> {
 pub(crate) enum Format {
     /// Format 1, a single tarball. It is used while some node of the region reads no later format.
     OneObject,
-    /// Format 2 or 3: chunks in data files (packs), which it may share with the earlier snapshot.
+    /// Snapshot format 2 or 3: file chunks in archive objects (packs). The new snapshot may share packs with the snapshot
+    /// `earlier`.
     Packs { earlier: Option<SnapshotObject> },
 }
 

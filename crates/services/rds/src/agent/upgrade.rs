@@ -125,7 +125,7 @@ impl Member {
         Ok((parameters, group))
     }
 
-    /// Stops the server, and starts upgrading its data.
+    /// Begins the downtime of a major upgrade: stops the database server, and starts upgrading its data.
     async fn begin_change(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         let message = "The downtime started for the DB instance.";
         if let Some(upgrading) = &self.upgrading {
@@ -198,7 +198,7 @@ impl Member {
         };
         let marker = MemberMarker {
             incarnation: incarnation.unwrap_or_default().to_string(),
-            // A replica keeps the role, source and epoch that its data folder records.
+            // An upgraded replica keeps the role, source and epoch from the marker file in its data folder.
             ..present
                 .filter(|m| m.role != MemberRole::Primary)
                 .unwrap_or(led)
@@ -273,13 +273,14 @@ impl Member {
         assignment
             .change(&self.host, event, |instance| {
                 if instance.topology.epoch != epoch {
-                    // Another member is the primary now, and runs the upgrade itself.
+                    // A failover has happened: the new primary runs the upgrade itself, so leave the record unchanged.
                     return;
                 }
                 instance.upgrade = None;
                 instance.status = Status::Available;
                 if was_stopped {
-                    // Report a reboot, which ends when the stopped engine serves again.
+                    // The server was stopped for the abandoned upgrade. Report its restart as a reboot, which ends when it serves
+                    // again.
                     instance.order = Some(Order::Reboot);
                     instance.status = Status::Rebooting;
                 }

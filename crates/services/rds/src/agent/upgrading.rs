@@ -13,9 +13,9 @@ use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 pub enum Phase {
     /// The upgrade's folder is prepared and the data is checked, while the old server runs.
     Checking,
-    /// The data has passed the compatibility check.
+    /// The data has passed the check of its compatibility with the new major version.
     Fit,
-    /// The data is being upgraded, and no server runs.
+    /// The data is being converted to the new major version, and no server runs.
     Changing,
     /// The upgraded copy is complete.
     Whole,
@@ -24,7 +24,7 @@ pub enum Phase {
 /// A major version upgrade in progress on this node. Dropping it cancels the upgrade.
 pub struct Upgrading {
     tool: Arc<dyn UpgradeTool>,
-    /// The folder of the upgraded copy.
+    /// The folder in which the data's copy for the new major version is built.
     pub place: MemberPaths,
     /// The timestamp of the upgrade's catalog transaction. It is the same on every retry, because incarnation numbers may derive
     /// from it.
@@ -62,13 +62,14 @@ impl Upgrading {
         }
     }
 
-    /// Whether the upgrade has exclusive use of the data, so that no server may start on it.
+    /// Whether the major version upgrade needs the database's data for itself, so that no server may start on it.
     #[must_use]
     pub fn needs_data(&self) -> bool {
         matches!(self.phase, Phase::Changing | Phase::Whole)
     }
 
-    /// Whether the upgraded copy of the data is still incomplete, so that the upgrade cannot be committed.
+    /// Whether the data's copy for the new major version is still incomplete, so that the upgrade cannot be committed in the
+    /// catalog.
     #[must_use]
     pub fn grows(&self) -> bool {
         self.phase != Phase::Whole

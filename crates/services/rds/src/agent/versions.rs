@@ -14,9 +14,9 @@ use crate::offerings::{
 /// The engine version that actually runs, paired with the one in the catalog record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TakenVersion {
-    /// The version in the record, as in `15.18`.
+    /// The engine version in the database's catalog record, as in `15.18`.
     recorded: String,
-    /// The version that runs.
+    /// The engine version of the server that actually runs.
     runs: String,
 }
 

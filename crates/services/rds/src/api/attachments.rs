@@ -183,7 +183,7 @@ async fn change(
     .await
 }
 
-/// The response fields for a resource's roles and activity stream.
+/// The XML response fields for the associated IAM roles and the activity stream of a DB instance or cluster.
 pub(crate) fn fields(owner: Owner, recorded: &Recorded) -> Vec<Element> {
     let roles = Element::list("AssociatedRoles", &recorded.roles, |role| {
         Element::new(format!("DB{owner:?}Role"))

@@ -97,7 +97,7 @@ pub(super) async fn stop(context: &Context<'_>) -> Reply {
     };
     retry(|| async {
         let following = context.list().await?.into_iter().find(is_meant);
-        // Terraform matches this message.
+        // Keep this exact wording, because Terraform matches on the error message.
         let absent = || {
             RdsError::InvalidInstanceState(String::from(
                 "DB instance is not replicating to the current region.",

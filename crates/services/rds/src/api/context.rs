@@ -1,4 +1,4 @@
-//! The context of a handler: the region, the caller, the request's parameters.
+//! The context of an RDS API handler: the region, the caller, and the request's parameters.
 
 use quorate_base::{AccountId, Arn, Revision};
 use quorate_control::{Catalog, EndpointAddress, Record, Stored, Txn, retry};
@@ -12,7 +12,7 @@ use crate::api::{RdsError, Result};
 use crate::events::ResourceOwner;
 use crate::model::{Tag, id_of_cluster};
 
-/// One request to one region.
+/// The context of one RDS API request: its region, its caller and its parameters.
 #[derive(Clone)]
 pub(crate) struct Context<'a> {
     pub(crate) region: &'a RdsRegion,
@@ -21,7 +21,8 @@ pub(crate) struct Context<'a> {
     pub(crate) called: Option<&'a str>,
     /// The request as the client sent it, which the declarative tables of request parameters validate.
     pub(crate) request: Request<'a>,
-    /// Its parameters. Those of a request about a Multi-AZ DB cluster may have the names that DB instances use.
+    /// The request's parameters. Those of a request about a Multi-AZ DB cluster may be translated to the names that DB instances
+    /// use.
     pub(crate) params: Params<'a>,
     /// Whether the request is about a Multi-AZ DB cluster, translated into one about DB instances.
     pub(crate) of_cluster: bool,
@@ -37,7 +38,7 @@ impl Context<'_> {
         Ok(self.catalog().list().await?)
     }
 
-    /// One record, newest committed state.
+    /// Reads the newest committed version of one catalog record.
     pub(crate) async fn read<R: Record>(&self, id: &str) -> Result<Option<Stored<R>>> {
         Ok(self.catalog().read(id).await?)
     }
@@ -116,7 +117,7 @@ impl Context<'_> {
         })
     }
 
-    /// The host that clients connect to.
+    /// The host name or IP address that the API reports for an endpoint.
     pub(crate) fn host(&self, endpoint: &str, at: EndpointAddress) -> String {
         let region = &self.region;
         let shared = region.endpoint_address;

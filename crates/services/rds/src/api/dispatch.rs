@@ -16,7 +16,7 @@ use crate::api::{
 use crate::clusters::model::{ClusterParameterGroup as ClusterGroup, ClusterSnapshot};
 use crate::model::{ParameterGroup as Group, Snapshot};
 
-/// Carries out one action.
+/// Routes an RDS API action to its handler, and returns the response.
 pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
     if is_on_member(action, context).await? {
         return on_member(action, context).await;
@@ -210,7 +210,7 @@ async fn is_on_member(action: &str, context: &Context<'_>) -> Result<bool> {
     }
 }
 
-/// Actions on a DB instance that is a member of a cluster.
+/// Routes an action on a DB instance that belongs to an Aurora or Multi-AZ DB cluster to its handler.
 async fn on_member(action: &str, context: &Context<'_>) -> Reply {
     if action != "CreateDBInstance"
         && let Some(done) = multi_az::on_member(action, context).await?

@@ -1,4 +1,4 @@
-//! Sources that a request names in another region.
+//! Resolves source databases and snapshots that an RDS request names in another region, by their ARNs.
 
 use serde::de::DeserializeOwned;
 
@@ -11,14 +11,15 @@ use crate::api::{Context, RdsError, Result};
 use crate::model::{Contact, Following, Purpose, Status};
 use crate::regions::{FIND, Found, Wanted};
 
-/// A resource of another region.
+/// An RDS resource in another region: that region, and the resource's identifier there.
 pub(crate) struct Far {
     pub(crate) region: RegionName,
     pub(crate) id: String,
 }
 
 impl Far {
-    /// Parses a resource of another region. None unless `name` is an ARN of another region, of the kind `prefix`, as in `db:`.
+    /// Parses `name` as the ARN of this account's RDS resource in another region; none if it is anything else. `prefix` is the
+    /// required resource type, as in `db:`.
     pub(crate) fn of(context: &Context<'_>, prefix: &str, name: &str) -> Option<Far> {
         let arn = name.parse::<Arn>().ok()?;
         let id = arn.resource.strip_prefix(prefix)?.to_ascii_lowercase();

@@ -28,7 +28,8 @@ impl Filters {
         Ok(Filters(filters))
     }
 
-    /// Whether an item passes all filters. `matches(name, value)` says whether the item has that value for that filter.
+    /// Whether a described resource passes all of the request's `Filters`. `matches(name, value)` says whether the resource has
+    /// that value for that filter.
     pub(crate) fn pass(&self, matches: impl Fn(&str, &str) -> bool) -> bool {
         self.0
             .iter()

@@ -1,4 +1,4 @@
-//! The KMS keys that requests name, and those of the resources that they read.
+//! Resolves and checks the KMS keys of RDS requests: the keys that they name, and the keys of the resources that they read.
 
 use quorate_kms::{KeyError, bind, require_usable};
 
@@ -17,7 +17,7 @@ impl Context<'_> {
         Ok(bound.transpose()?)
     }
 
-    /// The request's `KmsKeyId`, as an ARN.
+    /// The ARN of the storage encryption key that the request's `KmsKeyId` names, if any.
     pub(crate) fn storage_key(&self) -> Result<Option<String>> {
         Ok(self.bound_key("KmsKeyId")?.map(|key| key_arn(self, &key)))
     }

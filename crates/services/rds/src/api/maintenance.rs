@@ -12,13 +12,13 @@ use crate::api::{Context, RdsError, Reply};
 use crate::decide::patch::newer_version;
 use crate::model::{Host, Instance};
 
-/// AWS's name for a newer minor version.
+/// AWS's name for the pending maintenance action that upgrades to a newer minor version.
 const UPGRADE: &str = "db-upgrade";
 
-/// A newer minor version that is installed on an instance's hosts.
+/// A pending minor version upgrade: a newer version that a DB instance's hosts have installed.
 struct Offered {
     version: String,
-    /// The user's opt-in: `immediate`, `next-maintenance`, or none.
+    /// When the user chose to apply the upgrade: `immediate` or `next-maintenance`. None if the user has not opted in.
     opted: Option<&'static str>,
 }
 

@@ -61,7 +61,7 @@ fn both() -> RdsError {
 pub(crate) struct MasterChange {
     /// The verifier of the password that RDS generated.
     pub(crate) verifier: Option<PasswordVerifier>,
-    /// The master password's secret after this change.
+    /// The id of the Secrets Manager secret that holds the master password after this change; none if RDS does not manage it.
     pub(crate) secret: Option<String>,
     edit: Option<Edit>,
 }
@@ -74,7 +74,8 @@ enum Edit {
 }
 
 impl MasterChange {
-    /// Reads the requested change. `secret` is the current secret; `kind` and `username` are for a new one.
+    /// Reads how the request changes the management of the master password. `secret` is the id of its current Secrets Manager
+    /// secret. `kind` and `username` are used if a new secret is created.
     pub(crate) async fn requested(
         context: &Context<'_>,
         secret: Option<&String>,
@@ -157,7 +158,7 @@ pub(crate) fn with_secret(
             let key = stored.and_then(|stored| stored.record.key);
             Ok((quorate_kms::Lock::of(view, key.as_deref())?.is_some(), key))
         });
-        // RDS cannot use a secret whose record it cannot read either.
+        // Report the master password's secret as impaired if its record cannot be read, since RDS cannot use it then.
         let (is_impaired, key) = read.unwrap_or((true, None));
         Element::new("MasterUserSecret")
             .field(

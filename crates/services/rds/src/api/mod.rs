@@ -1,7 +1,7 @@
-//! The RDS API: what AWS clients say, checked and written down as intent.
+//! The RDS API. It validates AWS clients' requests, and records them in the catalog as desired state.
 //!
-//! Owns AWS's action names, parameter names, shapes and error codes. Handlers validate, write intent to the
-//! catalog and describe it; they start nothing. Must not know how intent is carried out.
+//! Owns AWS's action names, parameter names, response shapes and error codes. Handlers validate, write the desired state and
+//! describe it. They start nothing. Must not know how that state is reached.
 
 mod attachments;
 pub(crate) mod backup;

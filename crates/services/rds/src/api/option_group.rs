@@ -59,7 +59,8 @@ pub(crate) async fn requested(
     ))
 }
 
-/// Rewrites this option group unchanged, so that its concurrent deletion conflicts. None stands for the default group.
+/// Adds an unchanged rewrite of this option group to `txn`, so that a concurrent deletion of the group conflicts with it. A `name`
+/// of none means the default group, which needs no guard.
 pub(crate) async fn hold(context: &Context<'_>, txn: Txn, name: Option<&String>) -> Result<Txn> {
     let Some(name) = name else { return Ok(txn) };
     Ok(txn.hold(&context.read::<OptionGroup>(name).await?))

@@ -37,7 +37,7 @@ pub(crate) async fn claim_of_cluster(
     claim_new(context, txn, addresses).await
 }
 
-/// Adds an existing endpoint's claim of a new address to a transaction.
+/// Adds a write to `txn` that reserves a new address (IP and port) for an existing endpoint.
 pub(crate) async fn claim_other(
     context: &Context<'_>,
     fleet: &Fleet,
@@ -82,8 +82,8 @@ pub(crate) fn others_of_cluster(
     moved.collect()
 }
 
-/// Reserves an endpoint's address for a new port, on its current IP if the port is free there. `pending` is an address that it is
-/// already about to move to. Call it once per request: the gateway starts listening at once.
+/// Reserves an address with a new port for an existing endpoint, on its current IP if the port is free there. `pending` is an
+/// address to which the endpoint is already about to move. Call it once per request: the gateway starts listening at once.
 pub(crate) fn other_port(
     context: &Context<'_>,
     present: EndpointAddress,

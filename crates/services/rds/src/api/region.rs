@@ -1,4 +1,4 @@
-//! A region as the API sees it.
+//! The dependencies and settings of the RDS API in one region.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::logs::NodeLogs;
 
 /// The API's dependencies in one region.
 pub struct RdsRegion {
-    /// The region's name.
+    /// The name of the region that the RDS API serves, as in `us-east-1`.
     pub name: RegionName,
     /// The region's Availability Zones, in alphabetical order.
     pub zones: Vec<ZoneName>,
@@ -19,11 +19,11 @@ pub struct RdsRegion {
     pub catalog: Catalog,
     /// The region's links to other regions.
     pub links: Arc<Links>,
-    /// When the default windows for backups and maintenance begin.
+    /// The hour, in UTC, at which resources' default backup window begins. The default maintenance window derives from it.
     pub window_hour: WindowHour,
     /// The address that endpoints share, as in `127.0.0.1`.
     pub endpoint_address: IpAddr,
-    /// The host that is reported for endpoints.
+    /// Determines the host (DNS name or IP address) that API responses give for each endpoint.
     pub endpoint_host: EndpointHost,
     /// Looks up subnets at the external endpoint to which EC2 calls are forwarded, if one is configured.
     pub subnets: Option<Arc<dyn SubnetSource>>,

@@ -26,7 +26,7 @@ pub(crate) fn requested(params: &Params<'_>, name: &str) -> Result<Option<UnixMi
     }
 }
 
-/// Why `what`, as in `DB cluster books`, cannot be restored to a point in time.
+/// Builds the API error for a point-in-time restore that is not possible. `what` names the source, as in `DB cluster books`.
 pub(crate) fn refused(what: &str, why: Unrestorable) -> RdsError {
     let short = what.split(' ').take(2).collect::<Vec<_>>().join(" ");
     match why {

@@ -168,7 +168,7 @@ async fn stored(context: &Context<'_>, name: &str) -> Result<Stored<SubnetGroup>
         .ok_or_else(|| RdsError::SubnetGroupNotFound(name.to_owned()))
 }
 
-/// The subnets of the request, with their zones.
+/// Reads and validates a DB subnet group request's `SubnetIds`, and finds their zones and VPC.
 async fn subnets(context: &Context<'_>) -> Result<Placed> {
     let given = context
         .params
@@ -193,7 +193,7 @@ async fn subnets(context: &Context<'_>) -> Result<Placed> {
     Ok(placed)
 }
 
-/// Finds the zones and the VPC of some subnets.
+/// Assigns a zone to each of these subnets, and finds their VPC. A forwarded EC2 endpoint is asked about them, if there is one.
 pub(crate) async fn place(context: &Context<'_>, subnets: &[&str]) -> Result<Placed> {
     let known = match &context.region.subnets {
         Some(ec2) => ec2

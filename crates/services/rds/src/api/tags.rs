@@ -53,7 +53,7 @@ pub(crate) async fn of_resource(context: &Context<'_>, kind: &str, id: &str) -> 
     }
 }
 
-/// A change of tags; none for a request that only reads them.
+/// A function that edits an RDS resource's tags; none for a request that only reads them.
 pub(super) type Edit<'e> = Option<&'e (dyn Fn(&mut Tags) + Sync)>;
 
 /// Applies `edit`, if any, to the tags of the resource that the request names, and returns them.
@@ -81,7 +81,7 @@ struct Visit<'v> {
 impl Visit<'_> {
     async fn resource(&self, arn: &str, kind: &str, id: &str) -> Result<Tags> {
         use RdsError as E;
-        // A Multi-AZ DB cluster and its snapshots are kept as those of an instance.
+        // A Multi-AZ DB cluster and its snapshots are stored as instance and instance snapshot records, under this derived id.
         let of_multi_az = &id_of_cluster(id);
         let is_default =
             id == "default" || id.starts_with("default.") || id.starts_with("default:");
@@ -159,7 +159,8 @@ impl Visit<'_> {
         self.within(field, records::change).await
     }
 
-    /// Reads or edits the tags of a resource that is found by searching all records of a table with `field`.
+    /// Reads or edits the tags of a resource that has no catalog id to look it up by. `field` is tried on every record of type `R`,
+    /// and returns the tags if that record has them.
     async fn within<R: Record>(
         &self,
         field: impl for<'r> Fn(&str, &'r mut R) -> Option<&'r mut Tags>,

@@ -13,7 +13,7 @@ use crate::events::ResourceOwner;
 use crate::model::{Access, Instance};
 use crate::offerings::is_major_upgrade;
 
-/// Decides about blue/green deployments.
+/// The controller of blue/green deployments, which advances them through their stages.
 pub struct DeploymentController {
     owner: ResourceOwner,
     is_switching: bool,

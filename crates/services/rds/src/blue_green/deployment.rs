@@ -21,7 +21,7 @@ pub struct Deployment {
     pub name: String,
     pub(crate) created_at: UnixMillis,
     pub(crate) tags: Vec<Tag>,
-    /// The suffix of the green side's identifiers.
+    /// The suffix of the identifiers of the blue/green deployment's green side.
     pub(crate) suffix: String,
     pub(crate) blue: SideState,
     pub(crate) green: SideState,
@@ -62,15 +62,15 @@ pub(crate) struct Target {
 /// The stage of a blue/green deployment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
-    /// The blue side is checked, and begins to retain its changes for replication. The green one is its read replica.
+    /// The blue side is validated, and begins to retain its changes for replication. The green side is still its read replica.
     Publishing,
     /// The green side replays the blue side's log up to this position, from which the blue side retains its changes.
     Copying(Position),
     /// The green replica is being promoted, at this log position or later.
     Detaching(Position),
-    /// The green side gets its version, class and parameter groups.
+    /// The green side is changed to its target engine version, instance class and parameter groups.
     Upgrading,
-    /// The green side gets its standby, replicas and readers, and subscribes to the blue side's changes.
+    /// The green side's standby, replicas and readers are created, and it subscribes to the blue side's changes.
     Subscribing,
     /// The green side replicates the blue side's changes.
     Following,

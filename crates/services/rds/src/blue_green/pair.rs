@@ -1,4 +1,4 @@
-//! A deployment with both its sides, changed in one transaction.
+//! A blue/green deployment together with its blue and green databases, which change in one catalog transaction.
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Stored, Txn, View};
@@ -8,7 +8,7 @@ use crate::events::{ResourceOwner, cluster_event, instance_event};
 use crate::model::{Access, EventCategory};
 use crate::proxies::Drain;
 
-/// A deployment with its blue and green sides. A side is none once it is deleted.
+/// A blue/green deployment with its blue and green databases (sides). A side is none once it is deleted.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Pair {
     pub(crate) stored: Stored<Deployment>,
@@ -55,7 +55,8 @@ impl Pair {
         let accesses = match stage {
             Stage::Comparing(_) => Some([Open, Closed]),
             Stage::Closed(..) => Some([Closed, Closed]),
-            // Wait until the green side has stopped replicating: before that, a write to the old blue side would still reach it.
+            // Open the old blue side read-only, but not before the green side has stopped replicating from it. Until then, a write
+            // to the blue side would still reach the green one.
             Stage::Completed if self.stored.record.green.is_unlinked || self.green.is_none() => {
                 Some([ReadOnly, Open])
             }
@@ -72,13 +73,13 @@ impl Pair {
         self.stored.record.stage = stage;
     }
 
-    /// Cancels a blue/green switchover that has not passed its point of no return.
+    /// Cancels a blue/green switchover that can still be rolled back, and records why. The green side goes on replicating.
     pub(crate) fn cancel(&mut self, why: impl Into<String>) {
         self.stored.record.canceled = Some(why.into());
         self.enter(Stage::Following);
     }
 
-    /// Why the two sides cannot swap their names, if they cannot.
+    /// Why the blue and green databases cannot swap their names in a switchover; none if they can.
     pub(crate) fn mismatch(&self, view: &View) -> Result<Option<String>, CatalogError> {
         let Some((blue, green)) = self.sides() else {
             return Ok(Some(String::from("One of the two sides was deleted.")));
@@ -101,8 +102,8 @@ impl Pair {
         }))
     }
 
-    /// Adds the changes from this state to `next` to `txn`. They commit only if the deployment's record and both sides' records are
-    /// unchanged.
+    /// Adds to `txn` the changes that turn this deployment and its two databases into `next`. They commit only if all three records
+    /// are unchanged.
     pub(crate) fn write(
         &self,
         view: &View,

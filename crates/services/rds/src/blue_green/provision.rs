@@ -25,7 +25,8 @@ impl Side {
         match self {
             Side::Instance(Stored { record, .. }) => {
                 let pending = &mut record.pending;
-                // Setting a pending class, even the same one, restarts the engine with its static parameters.
+                // Always set a pending instance class, even an unchanged one. That restarts the engine, which applies its static
+                // parameters.
                 (pending.apply_now, pending.class, pending.engine_version) =
                     (true, Some(target.class), version);
                 if target.is_major {
@@ -69,8 +70,8 @@ impl Side {
 }
 
 impl Pair {
-    /// Gives the green side a standby, backups, replicas and readers like the blue side's. Returns a transaction with the
-    /// additional records.
+    /// Gives a blue/green deployment's green side a standby, backups, replicas and readers like the blue side's. Returns a
+    /// transaction with the additional records.
     pub(super) fn complete_green(&mut self) -> Txn {
         let deployment = &mut self.stored.record;
         let mut txn = Txn::new();

@@ -71,7 +71,7 @@ impl Side {
         }
     }
 
-    /// The engine, its version, and the version that users see.
+    /// The blue or green database's engine name, its actual engine version, and the version that the API reports.
     pub(crate) fn engine(&self) -> (&str, &str, &str) {
         either!(self, it => (&it.record.settings.engine, &it.record.settings.engine_version, it.record.settings.reported_version()))
     }
@@ -251,7 +251,7 @@ impl Side {
         }
     }
 
-    /// Replaces the record that was read with a changed one, with its endpoints.
+    /// Adds to `txn` the replacement of this blue or green database's record by `changed`, and updates its endpoints to match.
     pub(super) fn write(&self, view: &View, txn: Txn, changed: &Side) -> Result<Txn, CatalogError> {
         Ok(match (self, changed) {
             _ if self == changed => either!(self, it => txn.require(it)),

@@ -1,4 +1,5 @@
-//! A cluster's automated backups: which node archives the log, and which snapshots are base backups for PITR.
+//! An Aurora cluster's automated backups: which node archives its redo log, and which snapshots are base backups for point-in-time
+//! recovery.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ use crate::model::SnapshotStatus;
 /// storage segments retain log for an archiver for only a minute.
 pub const ARCHIVER_PAUSE_MS: u64 = 10_000;
 const ARCHIVER_PAUSES_MAX: u32 = 3;
-/// The next step in choosing the node that archives the log.
+/// The next step in assigning a node to archive an Aurora cluster's redo log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ArchiverDecision {
     /// Leave the archiver as it is, for now.
@@ -23,14 +24,14 @@ pub enum ArchiverDecision {
     Over(String),
     /// Start a new log archiving attempt on a node.
     Begin {
-        /// The node.
+        /// The node that is to archive the cluster's log.
         node: NodeId,
-        /// The sequence number of the archiving attempt.
+        /// The sequence number of the new log archiving attempt.
         number: u32,
     },
 }
 
-/// Decides who archives the log. `nodes` are those that could, the best first.
+/// Decides which node archives an Aurora cluster's redo log. `nodes` are the candidates, the best first.
 #[must_use]
 pub fn decide_archiver(
     attempt: Option<&Attempt>,
@@ -101,7 +102,8 @@ pub fn chains_at(cluster: &Cluster, log: &ClusterBackup, now: UnixMillis) -> Vec
     chains
 }
 
-/// The PITR windows to which a cluster can be restored, oldest first. `snapshots` are those of all clusters.
+/// The time ranges within which a cluster can be restored to any point, oldest first. `snapshots` may include those of other
+/// clusters.
 #[must_use]
 pub fn restorable_to(
     cluster: &Cluster,

@@ -1,7 +1,8 @@
-//! The endpoints of a Multi-AZ DB cluster that an instance does not have: one for readers, and one of each of its DB instances.
+//! The endpoints that a Multi-AZ DB cluster has beyond those of a plain DB instance: a reader endpoint, and one for each of its
+//! instances.
 //!
-//! Invariant: these endpoints are a function of the record. Every change of its members' nodes or states also writes the
-//! endpoints that differ.
+//! Invariant: these endpoints derive from the cluster's record. Every change of its instances' nodes or states also updates the
+//! affected endpoints.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -32,8 +33,8 @@ pub fn endpoints(id: &str, instance: &Instance) -> BTreeMap<String, Endpoint> {
     };
     // Sessions on a reader that keeps running stay connected when the writer changes.
     let reading = |at, targets| endpoint(at, Epoch::FIRST, targets, true);
-    // Connections to the writer must go through the gateway's relay, which intercepts cancel requests that could interrupt a
-    // commit.
+    // Connections to the writer must not bypass the gateway's relay. The relay intercepts PostgreSQL's cancel requests, which could
+    // interrupt a commit.
     let writing = |at, targets| endpoint(at, topology.epoch, targets, false);
     let writer: Vec<SocketAddr> = writer_target(instance).into_iter().collect();
     let readers: Vec<SocketAddr> = topology

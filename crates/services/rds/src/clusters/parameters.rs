@@ -8,10 +8,10 @@ use crate::model::ParameterGroup;
 use crate::offerings::Program;
 use crate::parameters::WantedParameters;
 
-/// The parameters that an engine gets, apart from those that its role dictates.
+/// The parameters for the engine of an Aurora DB instance, except those that depend on its role as writer or reader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberParameters {
-    /// Settings by name, formulas worked out.
+    /// The engine's settings by name, with formulas such as `{DBInstanceClassMemory/32768}` evaluated.
     pub settings: BTreeMap<String, String>,
     /// Whether connections without TLS are refused.
     pub force_ssl: bool,
@@ -53,7 +53,8 @@ fn size_for_serverless(
     if let Some(name) = program.traits().cache_size_max {
         settings.insert(name.to_owned(), scaling.max.cache_bytes().to_string());
     }
-    // Cap the connections as AWS does: the shared memory for more would not fit into the minimum capacity.
+    // As at AWS, cap `max_connections` if the minimum serverless capacity is very small. The shared memory for more connections
+    // would not fit into it.
     if let Some(count) = settings
         .get_mut("max_connections")
         .filter(|_| scaling.min <= Capacity::STEP)

@@ -293,8 +293,8 @@ pub fn credentials_taken(cluster: &Cluster, at: &At<'_>, fingerprint: &str) -> O
     Some(record)
 }
 
-/// Records that the writer's volume needs this many protection groups. None when the record says so already: the number never
-/// falls.
+/// Updates a volume's record to request this number of protection groups. None if it already requests that many or more: the number
+/// never decreases.
 #[must_use]
 pub fn volume_wants(volume: &Volume, groups: u32) -> Option<Volume> {
     (groups > volume.wanted_groups).then(|| Volume {

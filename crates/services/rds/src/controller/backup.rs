@@ -92,7 +92,8 @@ fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
         .iter()
         .find(|following| following.id == backup.id && following.record.contact != Contact::Ended);
     if let Some(Purpose::Backups(days)) = replication.map(|following| following.record.purpose) {
-        // The source of these backups may be lost, so they age by their latest restorable time and not by the clock.
+        // These backups are replicated from another region, which may be lost. So count their retention back from their latest
+        // restorable time, and not from the current time.
         let chains = &backup.record.chains;
         let bases = bases_of(&automated(world, &backup.id));
         let start = quorate_backup::retention_start(chains, &bases, world.now);

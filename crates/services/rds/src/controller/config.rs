@@ -3,7 +3,7 @@
 use crate::decide::storage::GrowthRules;
 use crate::events::ResourceOwner;
 
-/// The controller's configuration.
+/// The RDS controller's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerConfig {
     /// The region and account that own the resources, for ARNs in events.
@@ -14,6 +14,6 @@ pub struct ControllerConfig {
     pub backup_trial_every_ms: u64,
     /// The bytes that count as a gibibyte of `AllocatedStorage`.
     pub storage_gib_bytes: u64,
-    /// How fast storage may grow by itself.
+    /// The timing rules of storage autoscaling.
     pub storage_growth: GrowthRules,
 }

@@ -61,7 +61,7 @@ fn has_caught_up(world: &World, instance: &Instance, successor: &NodeId) -> bool
     let runs = member.is_some_and(|member| member.state == MemberState::Running);
     let report = world.report(successor, &instance.resource_id);
     runs && report.is_some_and(|report| {
-        // MariaDB reports its lag only as a time.
+        // MariaDB reports its replication lag only as a time, not in bytes.
         let is_near = match report.lag_bytes {
             Some(lag) => lag < CAUGHT_UP_BYTES,
             None => report.lag_ms.is_some_and(|lag| lag < CAUGHT_UP_MS),

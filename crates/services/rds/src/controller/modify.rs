@@ -69,7 +69,7 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Opt
         return Some(take_password(world, stored));
     }
     if !all_due {
-        // A port change never waits either, and applies without the other pending changes.
+        // Only a port change is due: it never waits for the maintenance window, and applies without the other pending changes.
         return Some(take(world, stored, |pending| PendingChanges {
             endpoint: pending.endpoint.take(),
             ..PendingChanges::default()
@@ -119,7 +119,7 @@ fn set_plain(settings: &mut Settings, pending: PendingChanges) {
     replace(&mut settings.master_verifier, pending.master_verifier);
 }
 
-/// Applies the pending changes that `due` selects.
+/// Plans applying those of an instance's pending changes that the function `due` takes out.
 fn take(
     world: &World,
     stored: &Stored<Instance>,
@@ -137,7 +137,7 @@ fn take(
     };
     // A class or version change always needs a restart, even if the parameters stay the same.
     if pending.class.is_some() || pending.engine_version.is_some() {
-        // A major upgrade rebuilds the standby.
+        // A major upgrade rebuilds the standby, so it needs a plain reboot and no switchover.
         let is_major = record.upgrade.is_some();
         record.order = Some(if is_major {
             Order::Reboot

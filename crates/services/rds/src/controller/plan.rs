@@ -1,4 +1,4 @@
-//! The controller's plan for one instance: the first change that is due.
+//! The RDS controller's choice of the next catalog change for one DB instance.
 
 use quorate_base::{NodeId, ZoneName};
 use quorate_control::{Endpoint, Plan, Stored, Txn};
@@ -31,7 +31,7 @@ const HAND_OVER_LAG_MS: u64 = 1_000;
 
 type EventDraft<'a> = (&'a str, EventCategory);
 
-/// The first change that is due to an instance, if any is.
+/// Plans the highest-priority catalog change that a DB instance needs; none if it needs no change.
 pub(crate) fn plan_instance(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     if stored.record.desired == Desired::Deleted {
         return plan_removal(world, stored);
@@ -53,7 +53,8 @@ pub(crate) fn plan_instance(world: &World, stored: &Stored<Instance>) -> Option<
         .or_else(|| plan_patch(world, stored))
 }
 
-/// Replaces the record and emits events.
+/// Builds a plan that replaces a DB instance's catalog record, updates its endpoints, and emits these events. `what` describes the
+/// change.
 pub(crate) fn change(
     world: &World,
     stored: &Stored<Instance>,
@@ -206,7 +207,8 @@ fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     }
 }
 
-/// Plans an instance's next step around its final snapshot. If the snapshot fails, the instance stays: its data would be lost.
+/// Lets a DB instance stop or be deleted once the snapshot that must precede that is available. If the snapshot fails, the instance
+/// stays: its data would be lost.
 fn plan_last_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let name = stored.record.final_snapshot.as_ref()?;
     let snapshot = world.snapshots.get(name);
@@ -305,7 +307,8 @@ fn plan_standby(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let mut record = instance.clone();
     match topology.standby() {
         None if settings.multi_az => {
-            // A Multi-AZ DB cluster has one member in each of its zones.
+            // Exclude the zones that already have a member of this instance. A Multi-AZ DB cluster has one member in each of its
+            // zones.
             let taken: Vec<ZoneName> = topology.members.keys().map(NodeId::zone).collect();
             let node = place(&taken)?;
             record.topology.place(&node, world.now);

@@ -1,4 +1,4 @@
-//! One round of the controller: plans all changes that are due to DB instances.
+//! One round of the RDS controller, which plans the catalog changes that all DB instances need.
 
 use std::time::Duration;
 

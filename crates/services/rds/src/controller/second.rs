@@ -51,7 +51,8 @@ pub(super) fn plan_second(world: &World, stored: &Stored<Instance>) -> Option<Pl
     }
 }
 
-/// Whether a requested failover targets the asynchronous (second) standby, which must first become the synchronous one.
+/// Whether a Multi-AZ DB cluster's requested failover targets its asynchronous standby. That must first swap roles with the
+/// synchronous standby.
 pub(super) fn awaits_exchange(instance: &Instance) -> bool {
     let form = instance.cluster.as_ref();
     let next = form.and_then(|form| form.next_writer.as_ref());

@@ -1,4 +1,4 @@
-//! Schedules trial restores of an instance's newest backup, and chooses their node.
+//! Schedules trial restores, which verify that a DB instance's newest backup can be restored, and chooses the node for each.
 
 use quorate_control::{Plan, Stored, Txn};
 
@@ -47,7 +47,7 @@ pub(super) fn plan_trial(world: &World, stored: &Stored<Instance>) -> Option<Pla
     let days = stored.record.settings.backup_retention_days;
     let own = automated(world, id);
     let choose = |to| choose_restore(id, log, &own, days, to, world.now);
-    // Do not test a snapshot from before a major upgrade: a new snapshot is taken at once.
+    // Run no trial restore of a snapshot from before a major version upgrade. A new snapshot is taken right after the upgrade.
     let base = world.snapshots.get(&choose(None).ok()?.snapshot)?;
     let versions =
         [&stored.record.settings, &base.record.settings].map(|s| major_of(&s.engine_version));

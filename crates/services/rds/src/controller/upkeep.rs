@@ -149,7 +149,7 @@ pub async fn remove_old_log<R: ArchivedLog>(
         record.going().retain(|folder| !gone.contains(folder));
         let txn = Txn::new().replace(&stored, &record);
         match replica.commit_in_term(term, txn).await {
-            // The archiver changed the record first; the next pass retries.
+            // The log archiver changed the backup's record concurrently. The next cleanup pass retries.
             Err(CatalogError::Conflict { .. }) => {}
             other => return Ok(other.map(|_| ())?),
         }

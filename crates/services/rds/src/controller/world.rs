@@ -14,11 +14,11 @@ use crate::model::{
 };
 use crate::offerings::{Program, program_version};
 
-/// A snapshot of the catalog and the sessions.
+/// The RDS controller's view of its region for one round: the catalog's records, and the nodes' sessions.
 pub struct World {
-    /// When the snapshot was taken.
+    /// When the controller read this view of the region.
     pub now: UnixMillis,
-    /// The controller's configuration.
+    /// The RDS controller's configuration.
     pub config: ControllerConfig,
     /// All standalone DB instances.
     pub instances: Arc<Mirror<Instance>>,
@@ -109,7 +109,7 @@ impl World {
         why.map(String::as_str)
     }
 
-    /// The newest report of a member.
+    /// The latest status that this node has reported for its server of the DB instance with this resource id.
     pub(crate) fn report(&self, node: &NodeId, resource_id: &str) -> Option<MemberReport> {
         self.roster.report(node, &MemberReport::key(resource_id))
     }
@@ -190,7 +190,7 @@ pub(super) mod tests {
         see(region, Vec::new())
     }
 
-    /// A controller's snapshot with one node's reports.
+    /// Builds the controller's view of a test region, in which this node has sent these status reports.
     pub(in crate::controller) fn poll_with(
         region: &Region,
         node: &str,

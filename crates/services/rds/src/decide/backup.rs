@@ -14,14 +14,14 @@ use crate::model::{
 
 const DAY_MS: u64 = 24 * 3_600_000;
 
-/// The next step for an instance's automated backups.
+/// The next step for a DB instance's automated backups: taking or deleting snapshots, or deleting archived log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BackupStep<'s> {
     /// Take another automated snapshot.
     Take,
-    /// Delete this snapshot.
+    /// Delete the automated snapshot with this identifier.
     Remove(&'s str),
-    /// Delete these snapshots, and the log that only they need.
+    /// Delete these automated snapshots, whose retention has ended, and the archived log that only they need.
     Expire(Expired<LogOffset>),
 }
 
@@ -62,8 +62,8 @@ pub fn restorable_to(
     restorable(&log.chains, &bases_of(automated), days, now)
 }
 
-/// Chooses the snapshot and log for a restore of the instance with this resource id. The default target is the latest restorable
-/// time.
+/// Chooses the base snapshot and archived log for a point-in-time restore of the DB instance with this resource id. Without a
+/// target time `to`, it restores to the latest restorable time.
 ///
 /// # Errors
 /// When that point in time cannot be restored.

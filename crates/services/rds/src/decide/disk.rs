@@ -15,7 +15,7 @@ const RESERVE_BYTES_MAX: u64 = 1 << 30;
 /// A file system's size and free space.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Disk {
-    /// Its size.
+    /// The file system's total size, in bytes.
     pub total_bytes: u64,
     /// The bytes that an engine could still write.
     pub free_bytes: u64,

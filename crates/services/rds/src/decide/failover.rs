@@ -20,7 +20,7 @@ pub struct FailoverFacts<'a> {
     pub order: Option<&'a Order>,
     /// Whether the primary's node may still act on its lease.
     pub primary_alive: bool,
-    /// Whether the standby's node renews its session.
+    /// Whether the standby's node is alive: it renews its session with the catalog's leader.
     pub standby_alive: bool,
     /// Whether the primary's disk is full while the standby's has space.
     pub only_standby_has_space: bool,
@@ -33,14 +33,14 @@ pub struct FailoverFacts<'a> {
 pub enum FailoverDecision {
     /// Keep the current primary.
     Stay,
-    /// Make this node the primary, at the next epoch.
+    /// Promote the standby to primary, at the next epoch.
     Promote {
-        /// The standby's node.
+        /// The node of the standby to promote.
         to: NodeId,
         /// The failover's reason, as its event states it.
         reason: &'static str,
     },
-    /// Let the primary's agent start its engine again at the same epoch: nobody else can lead.
+    /// Let the primary's agent restart its engine at the same epoch, because no other member can be promoted.
     RestartPrimary,
 }
 
@@ -84,7 +84,8 @@ pub fn decide_failover(facts: &FailoverFacts<'_>) -> FailoverDecision {
     };
     match (reason, promotable) {
         (Some(reason), Some(to)) => FailoverDecision::Promote { to, reason },
-        // A primary that has lost its data has nothing to start: it waits for the standby, or for its disk.
+        // Do not restart a primary that has lost its data. The instance then waits for its standby, or for the primary's disk to
+        // return.
         (Some(_), None) if topology.primary_down && *primary_alive && !has_lost_its_data => {
             FailoverDecision::RestartPrimary
         }

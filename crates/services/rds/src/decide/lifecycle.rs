@@ -9,7 +9,7 @@ pub struct StatusFacts {
     pub parameters_in_force: bool,
     /// Whether the primary can take more data.
     pub space: DiskSpace,
-    /// Whether every member whose node is alive has stopped.
+    /// Whether all of the DB instance's members on live nodes have stopped their engines.
     pub all_stopped: bool,
 }
 
@@ -31,11 +31,11 @@ pub enum DiskSpace {
 /// A status transition and its event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StatusMove {
-    /// The status.
+    /// The DB instance's new status.
     pub to: Status,
-    /// The event's sentence; none where AWS has no event.
+    /// The message of the event for this status change; none if AWS has no event for it.
     pub message: Option<&'static str>,
-    /// The event's category.
+    /// The category of the event for this status change.
     pub category: EventCategory,
 }
 
@@ -47,7 +47,8 @@ fn moved(to: Status, message: &'static str, category: EventCategory) -> Option<S
     })
 }
 
-/// Whether the instance has the members that it should have, in the state that they should be in.
+/// Whether the DB instance's primary serves, no failover is in progress, and its standby matches its settings. With Multi-AZ the
+/// standby must be in sync, and otherwise there must be none.
 #[must_use]
 pub fn is_complete(instance: &Instance) -> bool {
     let topology = &instance.topology;
@@ -65,7 +66,7 @@ pub fn may_forget_copies(instance: &Instance) -> bool {
     instance.desired == Desired::Deleted || !instance.settings.multi_az || instance.topology.in_sync
 }
 
-/// Decides the status that follows the present one, if another does.
+/// Decides a DB instance's next status and its event; none if the status stays.
 #[must_use]
 pub fn decide_status(instance: &Instance, facts: StatusFacts) -> Option<StatusMove> {
     let topology = &instance.topology;

@@ -1,12 +1,12 @@
-//! Decides an agent's next step for a member's data (its copy) and engine.
+//! Decides an agent's next step for one server (member) of a DB instance: for its copy of the data, and for its engine.
 //!
 //! Invariants
-//! - An engine starts as primary only at the topology's epoch, on a node that holds its lease. Its copy is new, or was primary at
-//!   this epoch before.
-//! - A copy that was primary at an older epoch, or followed an earlier primary, is rewound or recopied (realigned) before it
-//!   follows. That overwrites data, so it is done only for standbys, whose primary has everything. A read replica may be the last
-//!   copy left: it follows from its position, and is replaced if it cannot.
-//! - A follower's copy is removed only with its instance, or once a complete replacement exists.
+//! - An engine starts as primary only at the instance's current epoch, on a node that holds its lease. Its data is new, or was the
+//!   primary's at this epoch before.
+//! - Data that ran as primary at an older epoch, or replicated from an earlier primary, is rewound or recopied before it
+//!   replicates. That overwrites data, so it is done only for standbys, whose primary has everything. A read replica may hold the
+//!   last copy of the data. It continues from its own log position, and is replaced if it cannot.
+//! - A standby's or replica's data is removed only with its instance, or once a complete replacement exists.
 
 use std::net::SocketAddr;
 
@@ -21,16 +21,17 @@ const BEHIND: &str = "The primary's data is older than commits that were acknowl
 /// Identifies the primary whose log a copy of the data continues: an instance, by resource id, at one of its epochs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lineage {
-    /// Resource id of the instance whose primary is followed, or of the member's own instance.
+    /// The resource id of the DB instance whose primary wrote the log. For a read replica that is its source, and otherwise its own
+    /// instance.
     pub resource_id: String,
-    /// The epoch of the primary whose log the copy continues.
+    /// The epoch at which that DB instance's primary wrote the log that this copy of the data continues.
     pub epoch: Epoch,
 }
 
 /// The primary that a follower should follow.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UpstreamFacts {
-    /// Where its engine listens.
+    /// The address on which the primary's engine listens.
     pub address: SocketAddr,
     /// The instance whose primary this upstream is, and its epoch.
     pub lineage: Lineage,
@@ -39,20 +40,20 @@ pub struct UpstreamFacts {
 /// The state of a member's data on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CopyFacts {
-    /// No data, or the remains of an interrupted copy.
+    /// The server has no data on disk, or only the remains of an interrupted copy.
     None,
-    /// The data is complete, but belongs to another incarnation of the member than the topology has.
+    /// The data on disk is complete, but its incarnation number differs from the one that the catalog has for this server.
     Outdated,
-    /// The data is complete, and last ran as the primary of this instance at this epoch.
+    /// The data on disk is complete, and last ran as a primary. Holds the DB instance and the epoch at which it did.
     Led(Lineage),
     /// The data is complete, and last replicated from this instance's primary at this epoch.
     Followed(Lineage),
 }
 
-/// The state of the engine.
+/// Whether the engine of one server of a DB instance is running, and in which role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EngineFacts {
-    /// No engine runs.
+    /// The server's engine is not running.
     Down,
     /// The engine runs as a primary.
     Leads,
@@ -65,7 +66,7 @@ pub enum EngineFacts {
 pub struct MemberFacts {
     /// Whether the instance's engines should be running, stopped or deleted.
     pub desired: Desired,
-    /// Whether this member should accept writes: it is the primary of an instance that is not a read replica.
+    /// Whether this server should accept writes: it is the primary of a DB instance that is not a read replica.
     pub leads: bool,
     /// The instance's own resource id and current epoch, which identify the log that its primary writes.
     pub own: Lineage,
@@ -73,11 +74,11 @@ pub struct MemberFacts {
     pub is_replica: bool,
     /// Whether the instance has ever served. If so, a primary without data on disk has lost its data.
     pub ever_served: bool,
-    /// Whether the agent has promised not to start the engine as leader at this epoch.
+    /// Whether this agent has reported the primary as down. It must then not start the engine as primary again at this epoch.
     pub primary_down: bool,
-    /// Whether the instance has a standby that could be promoted in place of this member.
+    /// Whether the DB instance has an in-sync standby, which could be promoted in place of this server.
     pub in_sync: bool,
-    /// Whether the catalog says that this member's data is lost.
+    /// Whether the catalog records that this server's copy of the data is lost.
     pub failed: bool,
     /// Whether the catalog says that this member's copy may lack commits that it had acknowledged.
     pub behind: bool,
@@ -91,7 +92,7 @@ pub struct MemberFacts {
     pub engine: EngineFacts,
     /// Whether the engine exited unexpectedly since it was last started.
     pub crashed: bool,
-    /// Whether the data is being brought to another major version, and no server is to start on it.
+    /// Whether the data is being upgraded to another major version, so that no engine may start on it.
     pub upgrades: bool,
     /// Whether the node holds its lease.
     pub lease_held: bool,
@@ -104,40 +105,41 @@ pub enum MemberStep {
     Stop,
     /// Stop the engine and remove the member's data.
     Remove,
-    /// Make an empty database.
+    /// Initialize a new, empty database in the server's data folder.
     Initialize,
-    /// Copy the upstream's data. Any existing copy stays until the new one is complete.
+    /// Copy the data of the primary that this server replicates from. Any existing data stays until the new copy is complete.
     Copy(UpstreamFacts),
-    /// Switch to an upstream of another instance or epoch, and replicate from the data's current position, without a rewind.
+    /// Switch replication to this primary, which is of another DB instance or epoch. Continue from the data's current log position,
+    /// without a rewind.
     Turn(UpstreamFacts),
     /// Stop the engine, and rewind or recopy its data so that it can follow this upstream.
     Realign(UpstreamFacts),
-    /// Start the engine as leader.
+    /// Start the engine as the DB instance's primary, which accepts writes.
     StartLeader,
     /// Start the engine as a standby or replica. It has no upstream if it is about to be promoted.
     StartFollower(Option<UpstreamFacts>),
-    /// Go on bringing the data to another major version.
+    /// Continue upgrading the data to another major version.
     Upgrade,
     /// Promote the running follower.
     Promote,
-    /// Tell the catalog that the engine is dead and will not be started at this epoch.
+    /// Record in the catalog that the primary's engine is dead, and will not be started again at this epoch.
     ReportDown,
     /// Supervise the running engine.
     Supervise,
     /// Nothing can be done until something changes; the sentence says what.
     Wait(&'static str),
-    /// The member's data is lost; the text says why. The engine is not started again at this epoch, so an in-sync standby takes
-    /// over.
+    /// This server's copy of the data is lost, for the reason given. Its engine is not started again at this epoch, so an in-sync
+    /// standby takes over.
     Lost(&'static str),
     /// Record in the data folder that this member is the primary at the current epoch.
     Resume,
-    /// Mark a follower's data as outdated, so that it is copied afresh.
+    /// Mark the data of this standby or replica as outdated, so that it is copied afresh from its primary.
     Rebuild,
-    /// The data that was reported lost has reappeared.
+    /// This server's data was reported as lost, but is there again. Reset the server's state in the catalog to `Building`.
     Found,
 }
 
-/// Decides the next step.
+/// Decides the agent's next reconcile step for one server of a DB instance.
 #[must_use]
 pub fn decide_member(facts: &MemberFacts) -> MemberStep {
     match facts.desired {
@@ -199,7 +201,8 @@ fn decide_leader(facts: &MemberFacts) -> MemberStep {
 }
 
 fn decide_follower(facts: &MemberFacts) -> MemberStep {
-    // Only a replica continues a major upgrade here. A primary that was replaced meanwhile abandons its upgrade.
+    // Among followers, only a read replica continues a major version upgrade. A former primary that has become a standby abandons
+    // its upgrade.
     if facts.is_replica && facts.upgrades && facts.engine == EngineFacts::Down {
         return MemberStep::Upgrade;
     }

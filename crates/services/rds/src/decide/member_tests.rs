@@ -70,7 +70,7 @@ fn a_new_instance_is_initialized_once() {
         ..promised
     };
     assert_eq!(decide_member(&mounted_again), MemberStep::Found);
-    // A member that merely fails to start is also marked as failed.
+    // A member that merely fails to start is also marked as failed, and must be started again.
     let tried_again = MemberFacts {
         primary_down: false,
         ..mounted_again

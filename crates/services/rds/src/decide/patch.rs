@@ -82,7 +82,7 @@ mod tests {
         assert_eq!(newer(&[&["17.4", "15.9"]]), None);
         assert_eq!(newer(&[]), None);
 
-        // A Sunday.
+        // 2026-12-20 is a Sunday, the day of the maintenance window.
         let at = |text| UnixMillis::from_iso8601(text).unwrap();
         instance.settings.maintenance_window = String::from("sun:05:00-sun:05:30");
         assert!(is_patched_now(&instance, at("2026-12-20T05:10:00Z")));

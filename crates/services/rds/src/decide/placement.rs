@@ -5,11 +5,11 @@ use quorate_base::{NodeId, ZoneName};
 /// A node that could hold a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeFacts {
-    /// The node.
+    /// The id of the candidate node.
     pub node: NodeId,
     /// Whether the node renews its session, and is not being decommissioned.
     pub alive: bool,
-    /// Whether it has the engine version that is needed.
+    /// Whether the node has the engine version that the database server needs.
     pub has_engine: bool,
     /// How many members the node already holds.
     pub members: usize,

@@ -40,8 +40,8 @@ pub enum RenewalStep {
     HandOver,
 }
 
-/// Decides the next step of a class or version change for the standby on `node`, whose engine may have been started with another
-/// class or version than the instance has.
+/// Decides the next step of an instance class or minor version change for the standby on `node`. `is_outdated` says that its engine
+/// was started with another class or version than the instance has.
 #[must_use]
 pub fn decide_standby_renewal(
     topology: &Topology,
@@ -53,7 +53,7 @@ pub fn decide_standby_renewal(
         .standby()
         .is_some_and(|(standby, _)| standby == node);
     match (order == Some(&Order::RenewStandby), is_first, is_outdated) {
-        // The readers of a cluster restart one after the other.
+        // The second standby of a Multi-AZ DB cluster waits while the first one restarts, so that they restart one at a time.
         (true, false, _) => RenewalStep::Keep,
         (true, true, false) => RenewalStep::HandOver,
         (_, _, true) if !topology.is_promotable(node) => RenewalStep::Restart,

@@ -44,7 +44,7 @@ pub fn decide_second(facts: &SecondFacts<'_>) -> SecondStep {
     let Some(second) = &topology.second else {
         return match first {
             Some(_) => SecondStep::Place,
-            // The synchronous standby has not been placed on a node yet.
+            // Place no second standby until the synchronous one has been placed on a node.
             None => SecondStep::Keep,
         };
     };

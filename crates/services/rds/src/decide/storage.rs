@@ -1,4 +1,4 @@
-//! When an instance has used its storage up, and when the storage grows by itself.
+//! Decides when an instance's storage counts as full, and when storage autoscaling grows it.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -17,21 +17,21 @@ const HOUR: Duration = Duration::from_secs(3_600);
 /// The interval between the samples of data size that are kept for the last hour.
 const FIGURE_EVERY: Duration = Duration::from_secs(60);
 
-/// The free percentages at which the low-storage state begins and ends.
+/// The percentage of free storage at which an instance's low-storage state begins. The next constant is that at which it ends.
 const LOW_PERCENT: u64 = 10;
 const AMPLE_PERCENT: u64 = 12;
 
 /// An instance's allocated storage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Allocation {
-    /// `AllocatedStorage`.
+    /// The instance's `AllocatedStorage`, in GiB.
     pub gib: u32,
-    /// The bytes that count as a gibibyte.
+    /// The bytes that count as one GiB of `AllocatedStorage`. A smaller value lets a test fill an instance.
     pub gib_bytes: u64,
 }
 
 impl Allocation {
-    /// The storage of an instance.
+    /// The allocated storage that an instance's settings give it.
     #[must_use]
     pub fn of(instance: &Instance, gib_bytes: u64) -> Allocation {
         let gib = instance.settings.allocated_storage_gib;
@@ -109,7 +109,7 @@ pub enum StorageStep {
     /// Start counting logs against the allocated storage, at this size in GiB. The size is raised if the logs would otherwise stop
     /// the instance's writes.
     CountLogs(u32),
-    /// Free storage has become low.
+    /// Record that the instance's free storage has become low.
     Low,
     /// Free storage is no longer low.
     Ample,

@@ -19,7 +19,7 @@ fn allocation(gib: u32) -> Allocation {
     }
 }
 
-/// An instance of 20 GiB that may grow to `most`, with this storage state.
+/// A test DB instance with 20 GiB allocated and this storage state. Storage autoscaling may grow it to `most` GiB.
 async fn instance(most: Option<u32>, storage: StorageState) -> Instance {
     let world = World::new().await;
     world.available("one", "").await;

@@ -47,7 +47,7 @@ impl StreamWatch {
 /// The state of a fresh copy of the upstream's data, made to replace a follower's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FreshCopy {
-    /// There is no fresh base backup for the follower, or only one from an older source or epoch.
+    /// No base backup to replace the follower's data exists, or only one from an older source or epoch.
     None,
     /// The base backup that will replace the follower's data is being made.
     Growing,
@@ -60,7 +60,7 @@ pub enum FreshCopy {
 pub struct StreamFacts {
     /// Whether the follower receives its upstream's log.
     pub streams: bool,
-    /// Whether the catalog names a primary to follow.
+    /// Whether the catalog names a primary for this standby or replica to replicate from.
     pub has_upstream: bool,
     /// How long the follower has been without a replication stream.
     pub silent_for: Duration,
@@ -68,7 +68,7 @@ pub struct StreamFacts {
     pub fresh: FreshCopy,
 }
 
-/// The next step for a follower's stream and fresh copy.
+/// Whether a standby or replica keeps its data, or replaces it with a fresh base backup because it gets no replication stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StreamStep {
     /// No action is needed.
@@ -105,7 +105,8 @@ mod tests {
         fresh: FreshCopy::None,
     };
 
-    /// How long the follower has been silent after polls one second apart.
+    /// Feeds a `StreamWatch` polls one second apart, each saying whether the follower streams. Returns whether the stream is
+    /// stable, and how long it has not been.
     fn watched(polls: impl IntoIterator<Item = bool>) -> (bool, Duration) {
         let mut watch = StreamWatch::default();
         let mut now = Instant::now();

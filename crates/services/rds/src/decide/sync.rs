@@ -18,7 +18,7 @@ pub struct SyncFacts {
     pub in_sync: bool,
     /// Whether an in-sync declaration was sent to the catalog, whatever the reply, and has not been withdrawn since.
     pub declared: bool,
-    /// Whether the engine waits for the standby before it acknowledges.
+    /// Whether the primary's engine waits for the standby before it acknowledges a commit.
     pub waits: bool,
     /// Whether the instance should have a standby and has one that is not being replaced.
     pub wanted: bool,
@@ -28,22 +28,22 @@ pub struct SyncFacts {
     pub lost: bool,
 }
 
-/// The primary's agent's next step in synchronous replication.
+/// The next step of the primary's agent in managing synchronous replication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SyncStep {
     /// Leave synchronous replication as it is.
     Keep,
     /// Enable synchronous replication, and verify that every commit waits for the standby (the sync barrier).
     StartWaiting,
-    /// Write `in_sync` to the catalog.
+    /// Record in the catalog that the standby is in sync, so that it may be promoted.
     DeclareInSync,
-    /// Clear `in_sync` in the catalog.
+    /// Record in the catalog that the standby is not in sync, so that it may not be promoted.
     DeclareNotInSync,
     /// Let commits complete without waiting for the standby.
     StopWaiting,
 }
 
-/// Decides the primary's next step in synchronous replication.
+/// Decides the next step of the primary's agent in enabling or disabling synchronous replication.
 #[must_use]
 pub fn decide_sync(facts: SyncFacts) -> SyncStep {
     let SyncFacts {

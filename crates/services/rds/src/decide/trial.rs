@@ -16,7 +16,7 @@ const WAIT_MAX_MS: u64 = 600_000;
 /// The next step towards a trial restore that is due.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialStep {
-    /// Request new checksums from the primary, replacing any earlier request.
+    /// Ask the primary for new checksums of its data, to compare the trial restore with. This replaces any earlier request.
     Order(ChecksumOrder),
     /// Start the trial restore, from this snapshot and log.
     Begin(Restore),
@@ -61,7 +61,8 @@ pub fn decide_trial(
             Err(Unrestorable::TooLate(_)) => {
                 give_up("the log of their point in time was not archived")
             }
-            // The checksums' point in time may precede the snapshot, or fall in a gap.
+            // Request new checksums: the point in time of these may precede the base snapshot, or fall in a gap of the archived
+            // log.
             _ => Some(anew),
         },
     }
@@ -72,7 +73,7 @@ mod tests {
     use super::*;
     use crate::model::{RestoreLog, SnapshotObject, TakenChecksums};
 
-    /// A snapshot at time 100, with log up to 200.
+    /// Plans a restore from a fake backup, which has a snapshot at time 100 and archived log up to time 200.
     fn choose(to: Option<UnixMillis>) -> Result<Restore, Unrestorable> {
         if to > Some(UnixMillis(200)) {
             return Err(Unrestorable::TooLate(UnixMillis(200)));

@@ -9,14 +9,14 @@ use crate::model::SnapshotStatus;
 use crate::model::{Instance, MajorUpgrade, UpgradeStage};
 use crate::offerings::{Program, family_of, major_of, program_version, series_of, version_key};
 
-/// The next step of an upgrade.
+/// The next step of a DB instance's major version upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UpgradeStep {
     /// Take a snapshot of the old version.
     Save,
-    /// Upgrade the data.
+    /// Convert the data to the new major version.
     Change,
-    /// Abandon the upgrade, because there is no snapshot to go back to.
+    /// Abandon the upgrade, because there is no pre-upgrade snapshot to restore if it fails.
     GiveUp,
 }
 
@@ -42,9 +42,9 @@ pub fn decide_upgrade(
 /// The next step of a PostgreSQL replica whose source is upgraded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReplicaStep {
-    /// The replica is upgraded to this version as soon as its source is.
+    /// The read replica joins its source's major version upgrade: it gets the new version as soon as the source has it.
     Join(MajorUpgrade),
-    /// The replica keeps its version, because its source does.
+    /// The read replica drops its own pending upgrade, because its source keeps its version.
     Stay,
 }
 
@@ -217,7 +217,8 @@ mod tests {
         assert!(!can_follow(&replica, &source));
         assert_eq!(decide_replica(&replica, &source), None);
 
-        // A replica that was created just before the upgrade; it has its own parameter group.
+        // A read replica that was created just before its source's upgrade, with a parameter group of its own, must join that
+        // upgrade with the source's new group.
         source.settings.parameter_group = String::from("own16");
         replica.upgrade = None;
         replica.settings.parameter_group = String::from("own15");

@@ -44,7 +44,7 @@ fn promote(cluster: &mut Cluster) {
     }
 }
 
-/// Makes a member a standalone cluster that takes writes.
+/// Removes a cluster from its global cluster, and promotes it to a standalone cluster that accepts writes.
 pub(crate) fn leave(cluster: &mut Cluster) {
     cluster.global = None;
     promote(cluster);
@@ -84,7 +84,8 @@ pub(super) fn decide_role(global: &GlobalCluster, here: &RegionName, cluster: &C
     if is_home && own.demotion.is_none() {
         promote(&mut next);
     } else if cluster.followed().is_none() {
-        // The source's names are filled in at the first poll of the primary's region.
+        // Use the global cluster's names as placeholders. The source cluster's own are filled in at the first poll of the primary's
+        // region.
         next.replicates = Some(ReplicationSource {
             id: global.name.clone(),
             resource_id: own.global.clone(),

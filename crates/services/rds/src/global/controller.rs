@@ -13,7 +13,7 @@ use crate::events::ResourceOwner;
 /// The pause between two attempts to seed a global cluster's secondary with a snapshot of the primary.
 const RETRY_MS: u64 = 60_000;
 
-/// Decides about this region's members of global clusters.
+/// The controller that plans changes to this region's clusters that are members of global clusters.
 pub struct GlobalController {
     owner: ResourceOwner,
     has_members: bool,
@@ -115,7 +115,8 @@ pub(super) fn decide_cancellation(
         {
             Some("its target did not catch up in time")
         }
-        // After a crash, a standby may report its position before it has replayed all of its log.
+        // The primary cluster's writer changed during the switchover. The new writer may report its log position before it has
+        // replayed all of its log, so that position cannot be trusted.
         Transition::Demoting { epoch, .. } if *epoch != primary.epoch => {
             Some("the primary lost its writer")
         }

@@ -18,7 +18,8 @@ use crate::events::ResourceOwner;
 
 /// The gossip RPC. It sends global clusters' records by id, and returns those that the other region has newer.
 const EXCHANGE: &str = "rds.global-exchange";
-/// The compare-and-set RPC. It sends an id, the record as read and its new version, and returns the resulting record.
+/// The RPC for a compare-and-set of a global cluster's record in another region. It sends the id, the record as it was read, and
+/// the new record. It returns the record that is stored afterwards.
 const PROPOSE: &str = "rds.global-propose";
 /// The gossip timeout, which bounds how long a silent region delays a request or a primary's first start.
 const SPREAD_WITHIN: Duration = Duration::from_secs(2);
@@ -109,7 +110,8 @@ impl Copies {
         read: &GlobalCluster,
         next: &GlobalCluster,
     ) -> Result<GlobalCluster, CatalogError> {
-        // This region may not know yet that it has become the record's owner (home region).
+        // Go by the home region in the caller's version of the record. This region may not know yet that it has become the home
+        // region, which owns the record.
         self.store(id, next, |own| {
             own.rank() <= read.rank() && read.home == self.owner.region
         })

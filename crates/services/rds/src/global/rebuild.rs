@@ -55,11 +55,12 @@ pub(crate) fn begin_rebuild(
     records::change_in(txn, stored, &next).put(&id, &event)
 }
 
-/// The cluster's record with a new, empty volume that awaits its initial snapshot. None unless the secondary is being rebuilt.
+/// The record of a global cluster's secondary with a new, empty volume, which awaits a snapshot of the primary. None unless the
+/// secondary is being rebuilt.
 pub(crate) fn rebuilt(old: &Cluster, now: UnixMillis) -> Option<Cluster> {
     let mut own = old.global.clone()?;
     let rebuild = own.rebuild.take()?;
-    // The page and group sizes are filled in from the snapshot.
+    // The page size and the protection group size are zero until they are filled in from the snapshot.
     let restore = ClusterRestore {
         from: RestoreSource::Snapshot {
             id: ClusterFollowing::seed(&rebuild.resource_id),

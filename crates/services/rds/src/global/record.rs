@@ -1,4 +1,4 @@
-//! One global cluster, as every linked region has it.
+//! The catalog record of an Aurora global cluster, of which every linked region has a copy.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::clusters::model::Lineage;
 use crate::model::Tag;
 
-/// A global cluster. Id in the catalog: `GlobalClusterResourceId`.
+/// An Aurora global cluster. Id in the catalog: `GlobalClusterResourceId`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the others are AWS's parameters")]
 pub struct GlobalCluster {
@@ -35,7 +35,7 @@ pub struct GlobalCluster {
     pub transition: Option<Transition>,
     /// The position in the former primary's log at which the last failover diverged from it.
     pub fork: Option<Position>,
-    /// The last event message for all member clusters, with the version of this record that added it.
+    /// The last event message that all member clusters of the global cluster emit, with the version of this record that added it.
     pub news: Option<(u64, String)>,
     /// Whether this is a tombstone. Without one, a region that was down would resurrect the record.
     pub is_deleted: bool,
@@ -44,7 +44,7 @@ pub struct GlobalCluster {
 /// A member cluster of a global cluster, as its own region reports it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GlobalMember {
-    /// `DBClusterIdentifier`.
+    /// The member cluster's `DBClusterIdentifier`.
     pub name: String,
     /// When the cluster was added to the global cluster. The cluster's own record is written just afterwards.
     pub joined_at: UnixMillis,
@@ -58,12 +58,14 @@ pub struct GlobalMember {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the variants explain their fields")]
 pub enum Transition {
-    /// The primary keeps taking writes until the target region `to` has nearly caught up.
+    /// The first stage of a global switchover: the primary cluster keeps accepting writes until the target region `to` has nearly
+    /// caught up.
     CatchingUp {
         to: RegionName,
         deadline: UnixMillis,
     },
-    /// The primary's writer of this epoch stops taking writes, and the target region `to` applies the remaining log.
+    /// The second stage of a global switchover: the primary cluster's writer of this epoch stops accepting writes. The target
+    /// region `to` applies the remaining log.
     Demoting {
         to: RegionName,
         deadline: UnixMillis,
@@ -103,7 +105,7 @@ impl GlobalCluster {
         ))
     }
 
-    /// `Status`.
+    /// The global cluster's `Status` in the API.
     pub fn status(&self) -> &'static str {
         match self.transition {
             _ if self.is_deleted => "deleting",
@@ -120,7 +122,7 @@ impl GlobalCluster {
         (&self.history, self.term, self.version)
     }
 
-    /// A copy of the record with its version incremented, ready to be edited.
+    /// A copy of the global cluster's record with its version incremented, ready to be edited.
     pub(crate) fn next(&self) -> GlobalCluster {
         GlobalCluster {
             version: self.version + 1,

@@ -109,7 +109,8 @@ impl Site {
         self.cluster = decide_role(&self.global, &self.name, &self.cluster);
     }
 
-    /// Advances this region's switchover. `ready` is a region that has all of this region's log.
+    /// Advances the global cluster's switchover away from this simulated region. `ready` is a region that has all of this region's
+    /// log.
     fn advance(&mut self, ready: &RegionName) {
         let epoch = self.cluster.epoch;
         match self.global.transition.clone() {

@@ -1,4 +1,4 @@
-//! The restriction of clients on the sides of a blue/green deployment.
+//! The restrictions on clients' access to the two databases of a blue/green deployment.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use crate::offerings::Program;
 /// How far clients may use a database. This is part of an engine's parameters, so it holds through restarts and failovers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Access {
-    /// No restriction.
+    /// Clients may read and write the database.
     #[default]
     Open,
     /// Clients are read-only. A PostgreSQL session can override that, as at AWS.
     ReadOnly,
-    /// Endpoints have no targets, and the engine lets no client write.
+    /// The database is closed to clients: its endpoints lead to no server, and its engine lets no client write.
     Closed,
 }
 

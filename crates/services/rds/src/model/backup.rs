@@ -20,7 +20,7 @@ pub struct LogOffset(pub u64);
 /// Identifies the task that archives an instance's log. It runs on the primary's node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Archiver {
-    /// The epoch of the primary whose log it archives.
+    /// The failover epoch of the primary whose log this task archives.
     pub epoch: Epoch,
     /// A unique name for this archiver task; a restarted archiver gets another.
     pub run: String,
@@ -67,14 +67,14 @@ pub struct SuspectLog {
     pub standby: Option<String>,
 }
 
-/// An instance whose automated backups are kept once it is deleted.
+/// A deleted DB instance whose automated backups are retained.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retained {
     /// The deleted instance's identifier.
     pub instance: String,
-    /// When it was made.
+    /// When the deleted instance was created.
     pub created_at: UnixMillis,
-    /// Its settings.
+    /// The deleted instance's settings.
     pub settings: Settings,
     /// The deleted instance's region, if the backups were replicated from another region.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -88,7 +88,7 @@ impl InstanceBackup {
         format!("rds/instance-backup/{resource_id}")
     }
 
-    /// The last part of the ARN of an instance's automated backups, as in `auto-backup:ab-l7bmzbzx…`.
+    /// The resource part of the ARN of a DB instance's automated backups, as in `auto-backup:ab-l7bmzbzx…`.
     #[must_use]
     pub fn resource(resource_id: &str) -> String {
         format!(
@@ -189,9 +189,9 @@ impl Record for InstanceBackup {
 /// The log that a restore replays to reach its target time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoreLog {
-    /// The instance whose log it is, by its resource id.
+    /// The resource id of the DB instance whose archived log is replayed.
     pub of: String,
-    /// The target time; none means all of the log.
+    /// The point in time up to which the archived log is replayed; none to replay all of it.
     pub to: Option<UnixMillis>,
     /// The archived log files, starting at or before the base snapshot.
     pub runs: Vec<LogRun<LogOffset>>,

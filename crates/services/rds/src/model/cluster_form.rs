@@ -21,7 +21,7 @@ pub struct ClusterForm {
     pub reader: EndpointAddress,
     /// Its DB instances, by the zones that they stay in.
     pub instances: BTreeMap<ZoneName, ClusterInstance>,
-    /// The zone of the instance that a user named as the target of the ordered failover.
+    /// The zone of the DB instance that a user named as the new writer, while that requested failover is pending.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_writer: Option<ZoneName>,
     /// The zone of the reader that a user ordered to restart.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::UnixMillis;
 use quorate_control::{Dated, Record};
 
-/// One event. Id in the catalog: `{millis:013}-{random}`, so that ids order by time.
+/// One RDS event, as `DescribeEvents` returns it. Its catalog id is `{millis:013}-{random}`, so that ids sort by time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
     /// When the event happened.
@@ -14,9 +14,9 @@ pub struct Event {
     pub source: EventSource,
     /// The resource's identifier.
     pub source_id: String,
-    /// Its ARN.
+    /// The ARN of the resource that the event is about.
     pub source_arn: String,
-    /// One sentence; AWS's where AWS has one.
+    /// The event's message. It has AWS's wording if AWS has the same event.
     pub message: String,
     /// AWS's categories.
     pub categories: Vec<EventCategory>,
@@ -42,7 +42,7 @@ pub enum EventSource {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EventCategory {
-    /// Snapshots.
+    /// An event about a snapshot.
     Backup,
     /// Starts, stops and restarts.
     Availability,
@@ -54,9 +54,9 @@ pub enum EventCategory {
     Deletion,
     /// A change of primary.
     Failover,
-    /// Something is wrong.
+    /// An event about a resource's failure.
     Failure,
-    /// Space is short.
+    /// A database is running out of storage space.
     LowStorage,
     /// Version upgrades and other maintenance.
     Maintenance,

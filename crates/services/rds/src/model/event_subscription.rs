@@ -10,7 +10,7 @@ use crate::model::Tag;
 /// One subscription. Id in the catalog: its name, in lower case.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EventSubscription {
-    /// When it was made.
+    /// When the event subscription was created.
     pub created_at: UnixMillis,
     /// `SnsTopicArn`.
     pub topic: String,

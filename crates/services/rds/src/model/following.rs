@@ -10,18 +10,18 @@ use crate::model::Instance;
 /// Why a region replicates from an instance in another region.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
-    /// For a read replica.
+    /// The region replicates from the instance to run a read replica of it.
     Replica,
-    /// To replicate the instance's automated backups, and retain them for this many days.
+    /// The region replicates the instance's automated backups, and retains them for this many days.
     Backups(u32),
 }
 
-/// The outcome of the last polls of the source's region.
+/// The state of cross-region replication's contact with the source's region, as of the last polls.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Contact {
-    /// The source's region does not know of this follower yet.
+    /// The source's region has not registered this replica or backup replication yet.
     Pending,
-    /// The source's region answers.
+    /// The source's region answers the polls.
     Made,
     /// The source's region has not answered for a while, for this reason.
     Lost(String),
@@ -67,11 +67,11 @@ impl Record for Following {
 /// Records that another region replicates from an instance or cluster in this region. Id in the catalog: [`Follower::id`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Follower {
-    /// The follower's region.
+    /// The region that replicates from this region's instance or cluster.
     pub region: RegionName,
-    /// The source's resource id.
+    /// The resource id of this region's instance or cluster that is replicated.
     pub source: String,
-    /// The replica's resource id; none for backups.
+    /// The resource id of the other region's replica; none if only backups are replicated.
     pub replica: Option<String>,
     /// The ARN of the replica, or of the replicated backups.
     pub arn: String,

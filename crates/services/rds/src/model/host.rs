@@ -41,7 +41,8 @@ pub struct Host {
     /// Whether the node restores into later versions and into Aurora, and gives clusters Aurora's defaults.
     #[serde(default)]
     pub knows_migrations: bool,
-    /// Whether the node knows blue/green deployments and global clusters. An older node would let clients write to both sides.
+    /// Whether the node's release supports blue/green deployments and global clusters. An older node would let clients write to
+    /// both sides of a switchover.
     #[serde(default)]
     pub knows_switchovers: bool,
 }
@@ -59,9 +60,9 @@ pub struct EngineVersion {
 /// [`EngineParameters`] that answer it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EngineInquiry {
-    /// The engine.
+    /// The engine and version whose parameters are to be described.
     pub of: EngineVersion,
-    /// When a node claimed the request.
+    /// When a node claimed the task of describing the engine's parameters.
     pub taken_at: Option<UnixMillis>,
     /// Why the node that claimed the request could not describe the engine's parameters.
     pub failure: Option<String>,

@@ -1,4 +1,4 @@
-//! One DB instance: what was asked of it and where it stands.
+//! The catalog record of a DB instance: its desired and its observed state.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -33,7 +33,7 @@ pub struct Instance {
     pub order: Option<Order>,
     /// Whether the instance's engines should be running, stopped or deleted.
     pub desired: Desired,
-    /// `DBInstanceStatus`.
+    /// The instance's status, `DBInstanceStatus`.
     pub status: Status,
     /// Why the status is not `available`, where there is more to say than the status.
     pub status_detail: Option<String>,
@@ -42,12 +42,12 @@ pub struct Instance {
     /// Whether a user has called `mysql.rds_stop_replication` on this read replica.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_replication_paused: bool,
-    /// Members, primary, epoch.
+    /// The instance's members, its primary and its failover epoch.
     pub topology: Topology,
     /// The instance's endpoint address. It changes only with the port, or when another instance takes over this instance's name.
     #[serde(rename = "endpoint_port")]
     pub endpoint: EndpointAddress,
-    /// Tags.
+    /// The instance's tags.
     pub tags: Vec<Tag>,
     /// A digest of the parameters that the primary's engine was last started or reloaded with, and whether a static parameter
     /// waits for a reboot: gives `ParameterApplyStatus`.
@@ -66,10 +66,10 @@ pub struct Instance {
     /// Whether SQL roles and planner statistics still need updating after a major version upgrade.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_upgraded: bool,
-    /// The observed state of its storage.
+    /// The observed state of the instance's storage limit and autoscaling.
     #[serde(default, skip_serializing_if = "StorageState::is_unseen")]
     pub storage: StorageState,
-    /// The additional parts of a Multi-AZ DB cluster, where it is one.
+    /// The additional state of a Multi-AZ DB cluster; none if this record is of a plain DB instance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<ClusterForm>,
     /// The instance's name before its last rename, until another instance takes that name over.
@@ -83,7 +83,7 @@ pub struct Instance {
     pub access: Access,
 }
 
-/// A name that an instance had.
+/// The identifier and endpoint address that a DB instance had before it was renamed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormerName {
     /// The DB instance identifier.
@@ -113,7 +113,7 @@ pub struct ParametersApplied {
 pub struct PendingChanges {
     /// Whether the controller applies the pending changes at once rather than in the maintenance window.
     pub apply_now: bool,
-    /// `DBInstanceClass`.
+    /// The pending `DBInstanceClass`.
     pub class: Option<String>,
     /// `AllocatedStorage`, gibibytes.
     pub allocated_storage_gib: Option<u32>,
@@ -121,20 +121,20 @@ pub struct PendingChanges {
     pub storage_type: Option<String>,
     /// `Iops`.
     pub iops: Option<u32>,
-    /// `MultiAZ`.
+    /// The pending `MultiAZ`.
     pub multi_az: Option<bool>,
     /// `EngineVersion`.
     pub engine_version: Option<String>,
     /// `MasterUserPassword`, as a verifier.
     pub master_verifier: Option<PasswordVerifier>,
-    /// `DBPortNumber`.
+    /// The endpoint's new address, for a pending change of `DBPortNumber`.
     #[serde(rename = "port")]
     pub endpoint: Option<EndpointAddress>,
     /// `BackupRetentionPeriod`, days.
     pub backup_retention_days: Option<u32>,
-    /// `NewDBInstanceIdentifier`.
+    /// The instance's new identifier, for a pending rename (`NewDBInstanceIdentifier`).
     pub new_id: Option<String>,
-    /// `EnableIAMDatabaseAuthentication`.
+    /// The pending `EnableIAMDatabaseAuthentication`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iam_authentication: Option<bool>,
     /// The DB parameter group that comes with `engine_version`, where that is of another major version.
@@ -146,7 +146,7 @@ pub struct PendingChanges {
     /// `DBSubnetGroupName`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subnet_group: Option<String>,
-    /// `CACertificateIdentifier`.
+    /// The pending `CACertificateIdentifier`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<String>,
     /// `StorageThroughput`.
@@ -171,7 +171,7 @@ impl PendingChanges {
 pub enum Order {
     /// `RebootDBInstance` without failover: the primary's engine restarts.
     Reboot,
-    /// `RebootDBInstance` with `ForceFailover`: primary and standby change places.
+    /// `RebootDBInstance` with `ForceFailover`: the primary and the standby swap roles.
     RebootWithFailover,
     /// `PromoteReadReplica`: becomes an independent, writable instance.
     Promote,
@@ -181,19 +181,19 @@ pub enum Order {
     HandOver,
 }
 
-/// Whether engines should run.
+/// Whether a DB instance should be running, stopped or deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Desired {
-    /// Engines run.
+    /// The instance's engines should run.
     Running,
     /// `StopDBInstance`: data is kept, engines are not.
     Stopped,
-    /// `DeleteDBInstance`: engines and data go, then the record.
+    /// After `DeleteDBInstance`: the instance's engines and data are removed, and then its catalog record.
     Deleted,
 }
 
 impl Instance {
-    /// An instance that is yet to be made.
+    /// Builds the catalog record of a new DB instance, in the status `creating`.
     #[must_use]
     pub fn new(
         resource_id: String,
@@ -240,7 +240,7 @@ impl Instance {
             .filter(|_| self.topology.is_serving() && self.access != Access::Closed)
     }
 
-    /// Its status as users see it.
+    /// The instance's status as the API reports it, which shows whether its KMS key is unusable.
     #[must_use]
     pub fn reported_status(&self) -> &'static str {
         KeyLock::status(self.key_lock, self.status.as_str())

@@ -1,4 +1,4 @@
-//! The mark of an instance or a cluster that is stopped because of its KMS key.
+//! Marks a DB instance or cluster as stopped because its KMS key is not enabled.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct KeyLock {
     /// Whether the resource starts again when its KMS key is re-enabled. One that its user had stopped does not.
     pub resumes: bool,
-    /// Whether the key is deleted.
+    /// Whether the resource's KMS key is permanently deleted.
     pub is_final: bool,
 }
 
@@ -18,7 +18,8 @@ impl KeyLock {
     /// AWS's status once the KMS key is deleted.
     pub const FINAL: &str = "inaccessible-encryption-credentials";
 
-    /// The status that users see in place of the stored one.
+    /// The status that the API reports for an instance or cluster. If it is stopped because of its KMS key, AWS's status for that
+    /// replaces `stored`.
     #[must_use]
     pub fn status(lock: Option<KeyLock>, stored: &'static str) -> &'static str {
         match lock.filter(|_| stored == super::Status::Stopped.as_str()) {

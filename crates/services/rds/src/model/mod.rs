@@ -1,6 +1,6 @@
-//! RDS's records in the catalog: intent and what was observed of it.
+//! RDS's records in the catalog: the desired and the observed state of its resources.
 //!
-//! Owns the record types and their versions. Must not know how they are reached or carried out.
+//! This module owns the record types and their versions. It must not know how records are read, written or acted on.
 
 mod access;
 mod archive;

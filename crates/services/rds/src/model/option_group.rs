@@ -1,4 +1,4 @@
-//! Option groups: what an engine has beside its parameters.
+//! RDS option groups, which configure an engine's features other than its parameters.
 
 use std::collections::BTreeMap;
 
@@ -11,16 +11,16 @@ use crate::model::Tag;
 /// An option group. Id in the catalog: its name in lower case. The groups `default:…` are not stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OptionGroup {
-    /// `EngineName`.
+    /// The engine that the option group is for, `EngineName`.
     pub engine: String,
     /// `MajorEngineVersion`.
     pub major_version: String,
-    /// Free text.
+    /// The user's description of the option group.
     pub description: String,
     /// The settings of each option, by their names.
     #[serde(default)]
     pub options: BTreeMap<String, BTreeMap<String, String>>,
-    /// Tags.
+    /// The option group's tags.
     pub tags: Vec<Tag>,
 }
 

@@ -12,39 +12,39 @@ use crate::model::Tag;
 /// have no settings of their own.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParameterGroup {
-    /// As in `postgres15`.
+    /// The parameter group's family, as in `postgres15`.
     pub family: String,
-    /// Free text.
+    /// The user's description of the parameter group.
     pub description: String,
     /// The values that users set, by parameter name.
     pub settings: BTreeMap<String, ParameterSetting>,
-    /// Tags.
+    /// The parameter group's tags.
     pub tags: Vec<Tag>,
 }
 
-/// One parameter that a user set.
+/// The value that a user set for one parameter of a DB parameter group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParameterSetting {
     /// The value as given, formulas such as `{DBInstanceClassMemory/32768}` included.
     pub value: String,
-    /// When it takes effect.
+    /// When the parameter's value takes effect.
     pub apply_method: ApplyMethod,
     /// Why this parameter value is not passed to engines unchanged; none if it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ignored: Option<Ignored>,
 }
 
-/// A value that was accepted, and is without effect in whole or in part.
+/// Describes a parameter value that the API accepted, but that engines ignore in whole or in part.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ignored {
     /// Why the parameter value has no effect, as a clause for a message.
     pub why: String,
-    /// The value that engines get instead.
+    /// The value that is passed to engines instead of the user's; none if the parameter is left out.
     pub instead: Option<String>,
 }
 
 impl ParameterSetting {
-    /// The value that engines get.
+    /// The value that is passed to engines for this parameter: the user's, or its substitute. None if the parameter is left out.
     #[must_use]
     pub fn effective(&self) -> Option<&str> {
         match &self.ignored {
@@ -54,13 +54,13 @@ impl ParameterSetting {
     }
 }
 
-/// When a changed parameter takes effect.
+/// When a changed parameter of a DB parameter group takes effect: the API's `ApplyMethod`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ApplyMethod {
-    /// At once; dynamic parameters only.
+    /// The change takes effect at once. Only dynamic parameters allow this.
     Immediate,
-    /// At the next reboot.
+    /// The change takes effect at the DB instance's next reboot.
     PendingReboot,
 }
 

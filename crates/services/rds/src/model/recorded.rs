@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use quorate_wire::members::Others;
 use quorate_wire::tags::Tag;
 
-/// Settings that are stored and echoed back, so that tools such as Terraform apply them and plan no further change.
+/// The settings of a DB instance or cluster that are stored and echoed in responses. Tools such as Terraform then see them as
+/// applied, and plan no further change.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Recorded {
@@ -18,16 +19,16 @@ pub struct Recorded {
     /// `KmsKeyId`, as an ARN. Unlike the other stored settings it has an effect: the resource is stopped while the key is disabled
     /// (`KeyLock`).
     pub key: Option<String>,
-    /// `MonitoringInterval`, seconds.
+    /// Enhanced Monitoring's `MonitoringInterval`, in seconds.
     pub monitoring_interval_s: u32,
-    /// `MonitoringRoleArn`.
+    /// Enhanced Monitoring's `MonitoringRoleArn`.
     pub monitoring_role: Option<String>,
-    /// `EnablePerformanceInsights` with what goes with it; none where it is off.
+    /// The Performance Insights settings; none unless `EnablePerformanceInsights` is set.
     pub performance_insights: Option<PerformanceInsights>,
     /// `TagSpecifications`: the tags of the automated backup.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub backup_tags: Vec<Tag>,
-    /// `AssociatedRoles`.
+    /// The IAM roles that are associated with the instance or cluster: the API's `AssociatedRoles`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<AssociatedRole>,
     /// The activity stream, while it is started.
@@ -51,20 +52,20 @@ impl Recorded {
 /// A role with which the engine would call other services.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AssociatedRole {
-    /// `RoleArn`.
+    /// The associated IAM role's `RoleArn`.
     pub arn: String,
-    /// `FeatureName`.
+    /// The `FeatureName` for which the IAM role is associated.
     pub feature: Option<String>,
 }
 
 /// The requested settings of an activity stream.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActivityStream {
-    /// `KmsKeyId`, as given.
+    /// The activity stream's `KmsKeyId`, as the request gave it.
     pub key: String,
-    /// `Mode`.
+    /// The activity stream's `Mode`, as the request gave it.
     pub mode: String,
-    /// `KinesisStreamName`. No such stream is made.
+    /// The activity stream's `KinesisStreamName`. It is only reported: no such Kinesis stream is created.
     pub name: String,
 }
 
@@ -73,6 +74,6 @@ pub struct ActivityStream {
 pub struct PerformanceInsights {
     /// `PerformanceInsightsKMSKeyId`, as an ARN.
     pub key: Option<String>,
-    /// `PerformanceInsightsRetentionPeriod`.
+    /// The `PerformanceInsightsRetentionPeriod`, in days.
     pub retention_days: u32,
 }

@@ -7,15 +7,15 @@ use quorate_base::Epoch;
 /// One member as its agent sees it. Key among the node's observations: `rds/RESOURCE-ID`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberReport {
-    /// The engine's state.
+    /// The state of the member's database engine.
     pub engine: EngineState,
-    /// The epoch at which the engine runs.
+    /// The instance's failover epoch at which the member's engine runs.
     pub epoch: Epoch,
     /// For a follower: whether it streams from its upstream.
     pub streaming: bool,
     /// For a follower: bytes of log that it has not replayed; none when unknown.
     pub lag_bytes: Option<u64>,
-    /// For a follower: how old the newest replayed commit is while something is not replayed, in milliseconds.
+    /// A standby's or replica's lag in milliseconds: the age of its newest replayed commit, while it still has log to replay.
     pub lag_ms: Option<u64>,
     /// Whether the member's file system is full. For a follower: whether it has too little space to be promoted.
     pub storage_full: bool,
@@ -29,7 +29,7 @@ pub struct MemberReport {
     pub takeover: Takeover,
 }
 
-/// How soon a standby could serve.
+/// A standby's report of how quickly it could take over as primary.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Takeover {
     /// Whether a planned failover must wait, because the standby has not seen the request, or has not applied all earlier
@@ -59,11 +59,11 @@ pub struct DataReport {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EngineState {
-    /// No process.
+    /// The member's engine is not running.
     Down,
     /// The data is being copied or rewound.
     Building,
-    /// Started, and not serving yet.
+    /// The member's engine was started, and does not serve yet.
     Starting,
     /// The engine runs as a standby or read replica.
     Following,

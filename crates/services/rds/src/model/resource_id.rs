@@ -1,4 +1,4 @@
-//! Ids that name a resource for ever.
+//! Generates RDS resource ids, which never change and are never reused.
 
 use rand::Rng;
 
@@ -6,7 +6,7 @@ const RESOURCE_ID_LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
 const RESOURCE_ID_LENGTH: usize = 26;
 
-/// A resource id that nothing had before, as in `db-ABCDEFGHIJKLMNOPQRSTUVWXYZ`.
+/// Generates a new random resource id with the prefix `kind`, as in `db-ABCDEFGHIJKLMNOPQRSTUVWXYZ`.
 #[must_use]
 pub fn resource_id(kind: &str) -> String {
     let mut random = rand::rng();

@@ -9,22 +9,22 @@ use crate::model::{PasswordVerifier, Recorded};
 /// An instance's settings in effect. Pending changes are in `PendingChanges`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
-    /// `postgres`.
+    /// The instance's engine, as in `postgres`.
     pub engine: String,
-    /// As in `15.18`; one of the versions that hosts report.
+    /// The instance's engine version, as in `15.18`. It is one of the versions that hosts have installed.
     pub engine_version: String,
     /// The requested version, if `engine_version` substitutes for it. The API reports this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_asked: Option<String>,
-    /// As in `db.t3.micro`.
+    /// The DB instance class, as in `db.t3.micro`.
     pub class: String,
     /// Gibibytes that tables and indexes may take.
     pub allocated_storage_gib: u32,
-    /// `gp2`, `gp3`, `io1`, `io2` or `standard`.
+    /// The instance's storage type: `gp2`, `gp3`, `io1`, `io2` or `standard`.
     pub storage_type: String,
     /// Provisioned operations a second, where the storage type has them.
     pub iops: Option<u32>,
-    /// `MaxAllocatedStorage`.
+    /// The limit of storage autoscaling in GiB, `MaxAllocatedStorage`.
     pub max_allocated_storage_gib: Option<u32>,
     /// `StorageEncrypted`: recorded as asked.
     pub storage_encrypted: bool,
@@ -45,7 +45,7 @@ pub struct Settings {
     pub option_group: Option<String>,
     /// Name of the subnet group.
     pub subnet_group: String,
-    /// The port that was asked for; the endpoint's own port stands in the endpoint table.
+    /// The port that the user requested. The endpoint's actual port may differ, and is in the endpoint's own record.
     pub port_asked: u16,
     /// `BackupRetentionPeriod`, days.
     pub backup_retention_days: u32,
@@ -53,11 +53,11 @@ pub struct Settings {
     pub backup_window: String,
     /// `PreferredMaintenanceWindow`, as in `sun:05:00-sun:05:30`.
     pub maintenance_window: String,
-    /// `AutoMinorVersionUpgrade`.
+    /// Whether the instance gets minor version upgrades automatically, `AutoMinorVersionUpgrade`.
     pub auto_minor_version_upgrade: bool,
     /// `CopyTagsToSnapshot`.
     pub copy_tags_to_snapshot: bool,
-    /// `DeletionProtection`.
+    /// Whether the instance is protected from deletion, `DeletionProtection`.
     pub deletion_protection: bool,
     /// `PubliclyAccessible`: recorded as asked.
     pub publicly_accessible: bool,

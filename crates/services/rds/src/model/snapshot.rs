@@ -23,7 +23,7 @@ pub struct Snapshot {
     pub instance: String,
     /// The instance's `resource_id`.
     pub instance_resource_id: String,
-    /// When the instance was made.
+    /// When the snapshot's source DB instance was created.
     pub instance_created_at: UnixMillis,
     /// The instance's settings at the time.
     pub settings: Settings,
@@ -37,15 +37,15 @@ pub struct Snapshot {
     /// see such a snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replica: Option<String>,
-    /// When it was asked for.
+    /// When the snapshot was requested.
     pub created_at: UnixMillis,
-    /// `Status`.
+    /// The snapshot's `Status` in the API.
     pub status: SnapshotStatus,
     /// The number of failed attempts to take the snapshot.
     pub failures: u32,
-    /// Its object in the archive.
+    /// The archive object that holds the snapshot's data.
     pub object: Option<SnapshotObject>,
-    /// The ARN of the snapshot that it is a copy of.
+    /// The ARN of the snapshot that this one was copied from, if it is a copy.
     pub copied_from: Option<String>,
     /// The accounts that may restore this snapshot (the `restore` attribute). They are only stored.
     pub restorable_by: BTreeSet<String>,
@@ -53,14 +53,14 @@ pub struct Snapshot {
     pub tags: Vec<Tag>,
 }
 
-/// An instance's data in the archive.
+/// The archive object that holds a DB snapshot's data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotObject {
     /// The object's name in the archive.
     pub name: String,
     /// The snapshot's size in the archive, including all data files (packs) that it needs.
     pub size_bytes: u64,
-    /// Bytes of the data.
+    /// The size of the database's data in the snapshot, in bytes.
     pub data_bytes: u64,
     /// The offset in the archived log from which a restore of this snapshot replays.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -82,12 +82,12 @@ impl SnapshotObject {
     }
 }
 
-/// The backup that an instance starts from.
+/// The snapshot and archived log from which a new DB instance is restored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restore {
     /// The DB snapshot identifier.
     pub snapshot: String,
-    /// The snapshot's data.
+    /// The archive object that holds the data of the snapshot to restore.
     pub object: SnapshotObject,
     /// The archived log that rolls the snapshot forward to a later point in time.
     #[serde(default, skip_serializing_if = "Option::is_none")]

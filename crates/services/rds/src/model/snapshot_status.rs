@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub enum SnapshotStatus {
     /// Being taken.
     Creating,
-    /// In the archive.
+    /// The snapshot is complete in the archive, and can be restored.
     Available,
     /// It could not be taken; an event says why.
     Failed,
@@ -35,7 +35,7 @@ pub(crate) fn kind(automated: bool) -> &'static str {
     if automated { "automated" } else { "manual" }
 }
 
-/// The first word of a snapshot's event messages.
+/// The first word of an event message about a snapshot: `Automated` or `Manual`.
 #[must_use]
 pub(crate) fn word(automated: bool) -> &'static str {
     if automated { "Automated" } else { "Manual" }

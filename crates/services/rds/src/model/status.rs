@@ -4,37 +4,37 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// `DBInstanceStatus`. The names on the wire are AWS's.
+/// The status of a DB instance: the API's `DBInstanceStatus`. Responses use AWS's names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Status {
-    /// Members are being placed and made.
+    /// The instance's primary and standby are being placed on nodes and initialized.
     Creating,
-    /// Serves, and nothing is under way.
+    /// The instance serves clients, and no operation is in progress.
     Available,
-    /// A change of settings is being carried out.
+    /// A change of the instance's settings is being applied.
     Modifying,
-    /// A reboot, with or without failover, is under way.
+    /// The instance is rebooting, with or without a failover.
     Rebooting,
     /// The master password is being replaced.
     ResettingMasterCredentials,
     /// The instance is getting another identifier.
     Renaming,
-    /// The engine is getting another version.
+    /// The instance is being upgraded to another engine version.
     Upgrading,
     /// Engines are being stopped on request.
     Stopping,
-    /// Stopped on request.
+    /// The instance is stopped at a user's request.
     Stopped,
-    /// Engines are being started on request.
+    /// The stopped instance's engines are being started at a user's request.
     Starting,
-    /// Everything is being removed.
+    /// The instance and its data are being deleted.
     Deleting,
     /// No space is left where the primary's data lies.
     StorageFull,
     /// The engine does not start with the parameters that were set.
     IncompatibleParameters,
-    /// Cannot be brought back by Quorate alone; events say why.
+    /// The instance has failed, and Quorate cannot recover it without an operator. Its events say why.
     Failed,
 }
 

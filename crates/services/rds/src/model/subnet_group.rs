@@ -10,7 +10,7 @@ use crate::model::Tag;
 /// A DB subnet group. Id in the catalog: its name in lower case. The group `default` is not stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SubnetGroup {
-    /// Free text.
+    /// The user's description of the DB subnet group.
     pub description: String,
     /// Subnets as given, each with the zone that it stands for.
     pub subnets: Vec<(String, ZoneName)>,

@@ -14,10 +14,10 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{Epoch, NodeId, UnixMillis, ZoneName};
 use quorate_control::DiskStamp;
 
-/// An instance's members and who leads them.
+/// The nodes that hold a DB instance's data, and which of them is the primary.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Topology {
-    /// Raised by each promotion; 1 at creation.
+    /// The instance's failover epoch. It starts at 1, and is incremented by each promotion.
     pub epoch: Epoch,
     /// The primary's node at `epoch`. For a read replica, it is the node that the endpoint and the standby depend on. None until
     /// the controller has placed the instance.
@@ -81,7 +81,7 @@ pub struct Member {
 pub enum Behind {
     /// The node's disk was rolled back, as by restoring a disk image, to a state before this stamp was written to it.
     Disk(DiskStamp),
-    /// The member's log ends before the standby's or the archive's.
+    /// The member's WAL or binlog ends before the standby's, or before the archived log.
     Log,
 }
 
@@ -95,7 +95,7 @@ pub enum MemberState {
     Building,
     /// The engine runs in the role that the topology assigns.
     Running,
-    /// The engine is stopped on request.
+    /// The member's engine was stopped at a user's request.
     Stopped,
     /// The node reports that the copy cannot run; events say why.
     Failed,
@@ -106,7 +106,7 @@ pub enum MemberState {
 pub enum Role {
     /// The instance's primary.
     Primary,
-    /// Follows the primary of its own instance.
+    /// The member is a standby, which replicates from the primary of its own instance.
     Standby,
 }
 
@@ -164,7 +164,7 @@ impl Topology {
         self.in_sync && self.standby().is_some_and(|(standby, _)| standby == node)
     }
 
-    /// The primary's member.
+    /// The record of the member that is the instance's primary.
     #[must_use]
     pub fn primary_member(&self) -> Option<&Member> {
         self.members.get(self.primary.as_ref()?)

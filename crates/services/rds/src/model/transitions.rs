@@ -105,14 +105,15 @@ impl Topology {
         true
     }
 
-    /// Records that others may copy from the primary, and rewind to it.
+    /// Records that standbys and replicas may take base backups from the primary of epoch `at`, and rewind to it.
     pub fn become_followable(&mut self, at: Epoch) {
         if self.epoch == at {
             self.followable = Some(at);
         }
     }
 
-    /// Records that the primary's engine has ended and is not started again at this epoch, if somebody else can lead.
+    /// Records that the primary's engine has exited at epoch `at`. If the standby is in sync, the primary is marked as down, and is
+    /// not restarted at this epoch.
     pub fn report_down(&mut self, primary: &NodeId, at: Epoch) {
         if self.is_led_by(primary, at) {
             self.primary_down = self.in_sync;

@@ -36,20 +36,20 @@ pub struct ChecksumOrder {
     pub asked_at: UnixMillis,
     /// The time limit for computing the checksums on the primary.
     pub within_ms: u64,
-    /// The request's outcome.
+    /// The outcome of the request for checksums; none while it is pending.
     pub outcome: Option<ChecksumOutcome>,
 }
 
-/// The outcome of a request for checksums.
+/// The outcome of asking the primary for the checksums that a trial restore is compared with.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ChecksumOutcome {
-    /// The checksums are in the archive.
+    /// The primary has computed the checksums, and stored them in the archive.
     Taken(TakenChecksums),
     /// No checksums could be taken, for this reason. The trial restore runs without them.
     Failed(String),
 }
 
-/// Checksums that are in the archive.
+/// The primary's data checksums for a trial restore: their object in the archive, and when they were computed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakenChecksums {
     /// The name of the archive object that holds the checksums.
@@ -58,14 +58,14 @@ pub struct TakenChecksums {
     pub epoch: Epoch,
     /// A lower bound on the checksums' point in time.
     pub began: UnixMillis,
-    /// An upper bound on the checksums' point in time.
+    /// The latest possible time of the database snapshot that was checksummed.
     pub ended: UnixMillis,
     /// The point in the data at which the next trial restore's checksums continue, if the data is too large to checksum at once.
     pub next: Option<Rotation>,
 }
 
 impl ChecksumOrder {
-    /// The archive folder for the checksums of this request.
+    /// The archive folder that holds the checksums which the primary computes for this request.
     #[must_use]
     pub fn folder(&self, resource_id: &str) -> String {
         let backups = InstanceBackup::folder(resource_id);

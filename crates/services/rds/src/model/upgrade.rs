@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// An upgrade to another major version that is under way. The settings have the earlier version until the data is the later
-/// one's.
+/// A DB instance's major version upgrade that is in progress. The instance's settings keep the old version until its data has been
+/// converted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MajorUpgrade {
     /// The target `EngineVersion`.
@@ -26,7 +26,7 @@ pub enum UpgradeStage {
     Checked,
     /// The pre-upgrade snapshot with this identifier is being taken.
     Saving(String),
-    /// The primary's agent upgrades the data.
+    /// The primary's agent is converting the data to the new major version.
     Changing,
 }
 

@@ -5,13 +5,13 @@
 
 use crate::offerings::{FORCE_SSL, LOGICAL_REPLICATION, ParameterContext, ParameterSpec, Program};
 
-/// The type of a parameter's values.
+/// The type and allowed values of a parameter that RDS adds to those of the engine.
 pub(super) enum Kind {
     Bool,
     Integer(&'static str, &'static str),
     Real(&'static str, &'static str),
     Word(&'static [&'static str]),
-    /// Several words with commas between them.
+    /// The parameter's value is a comma-separated list of these words.
     Words(&'static [&'static str]),
     Text,
 }

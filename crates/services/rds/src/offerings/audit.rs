@@ -2,7 +2,7 @@
 
 use crate::offerings::Program;
 
-/// `OptionName`.
+/// The `OptionName` of the audit plugin in an RDS option group.
 pub const AUDIT_OPTION: &str = "MARIADB_AUDIT_PLUGIN";
 
 /// A setting of the audit plugin's option.
@@ -10,9 +10,9 @@ pub const AUDIT_OPTION: &str = "MARIADB_AUDIT_PLUGIN";
 pub struct AuditSetting {
     /// As in `SERVER_AUDIT_EVENTS`; the server's variable has the same name in lower case.
     pub name: &'static str,
-    /// Its value unless it is set.
+    /// The audit setting's default value.
     pub default: &'static str,
-    /// Whether its value is a number.
+    /// Whether the audit setting's value is a number.
     pub numeric: bool,
 }
 

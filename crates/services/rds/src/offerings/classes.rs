@@ -10,11 +10,11 @@ const MIB: u64 = 1 << 20;
 /// One instance class.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstanceClass {
-    /// As in `db.m5.large`.
+    /// The instance class's name, as in `db.m5.large`.
     pub name: String,
     /// `DBInstanceVCPU`.
     pub vcpus: u32,
-    /// `DBInstanceClassMemory`.
+    /// The instance class's memory in bytes: `DBInstanceClassMemory` in parameter formulas.
     pub memory_bytes: u64,
 }
 
@@ -25,7 +25,8 @@ struct Family {
     sizes: &'static [(&'static str, u32)],
 }
 
-/// Burstable sizes differ in memory alone until `large`: vCPUs and mebibytes each.
+/// The sizes of the burstable instance classes, each with its vCPUs and its memory in mebibytes. Up to `large` they differ only in
+/// memory.
 const BURSTABLE: [(&str, u32, u64); 6] = [
     ("micro", 2, 1_024),
     ("small", 2, 2_048),

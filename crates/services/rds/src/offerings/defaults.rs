@@ -5,12 +5,12 @@
 
 use crate::offerings::{FORCE_SSL, Program, major_of};
 
-/// One parameter's default.
+/// RDS's default for one engine parameter, where it differs from the engine's own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ParameterDefault {
-    /// As in `shared_buffers`.
+    /// The parameter's name, as in `shared_buffers`.
     pub name: &'static str,
-    /// A value or a formula, in the parameter's own unit.
+    /// The parameter's default: a value or a formula, in the parameter's own unit.
     pub value: &'static str,
 }
 

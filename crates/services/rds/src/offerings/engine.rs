@@ -13,9 +13,9 @@ pub const AURORA_POSTGRESQL: &str = "aurora-postgresql";
 /// The engine of a DB cluster that is MySQL or MariaDB.
 pub const AURORA_MYSQL: &str = "aurora-mysql";
 
-/// How versions of `aurora-mysql` begin, on AWS as well.
+/// The prefix of Aurora MySQL 3's engine versions, as at AWS.
 const AURORA_BEGINNING: &str = "8.0.mysql_aurora.3";
-/// The version prefix of Aurora MySQL 8.4, which only MySQL of that series runs.
+/// The prefix of Aurora MySQL 8.4's engine versions. Only a MySQL 8.4 server can run them.
 const AURORA_8_4_BEGINNING: &str = "8.4.mysql_aurora.8.4";
 const AURORA_MARK: &str = ".mysql_aurora.";
 /// The separator between AWS's version prefix and MariaDB's own version, where MariaDB substitutes for MySQL.
@@ -28,18 +28,18 @@ const MYSQL_NUMBERS: usize = 3;
 /// The first number of MariaDB's versions since 2013. MySQL's are below.
 const MARIADB_FIRST: u32 = 10;
 
-/// An engine, as a request names it.
+/// A value of the RDS API's `Engine` parameter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ApiEngine {
-    /// `postgres`: an engine of standalone DB instances, like the next two.
+    /// The engine `postgres`, for DB instances outside Aurora.
     Postgres,
-    /// `mariadb`.
+    /// The engine `mariadb`, for DB instances outside Aurora.
     Mariadb,
     /// `mysql`.
     Mysql,
-    /// `aurora-mysql`: of clusters.
+    /// The engine `aurora-mysql`, for Aurora clusters.
     AuroraMysql,
-    /// `aurora-postgresql`: of clusters.
+    /// The engine `aurora-postgresql`, for Aurora clusters.
     AuroraPostgresql,
 }
 
@@ -48,9 +48,9 @@ pub enum ApiEngine {
 pub enum Program {
     /// PostgreSQL.
     Postgres,
-    /// MariaDB.
+    /// The MariaDB server.
     Mariadb,
-    /// MySQL.
+    /// The MySQL server.
     Mysql,
 }
 
@@ -72,7 +72,7 @@ impl ApiEngine {
             .find(|engine| engine.name() == name)
     }
 
-    /// `Engine` on the wire.
+    /// The engine's name as the API's `Engine` parameter spells it.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -84,7 +84,7 @@ impl ApiEngine {
         }
     }
 
-    /// The engine's description in answers.
+    /// The engine's display name in API responses, as in `Aurora MySQL`.
     #[must_use]
     pub fn described(self) -> &'static str {
         match self {
@@ -96,7 +96,7 @@ impl ApiEngine {
         }
     }
 
-    /// The description of one of its versions.
+    /// The display name of one of this engine's versions in API responses. It says so if MariaDB substitutes for MySQL.
     #[must_use]
     pub fn describe_version(self, engine_version: &str) -> String {
         let by = if is_stand_in(engine_version) {
@@ -113,7 +113,7 @@ impl ApiEngine {
         matches!(self, ApiEngine::AuroraMysql | ApiEngine::AuroraPostgresql)
     }
 
-    /// Whether it has Multi-AZ DB clusters.
+    /// Whether this engine supports Multi-AZ DB clusters.
     #[must_use]
     pub fn has_multi_az_clusters(self) -> bool {
         matches!(self, ApiEngine::Postgres | ApiEngine::Mysql)
@@ -272,7 +272,7 @@ pub fn version_asked(engine_version: &str, requested: Option<&str>) -> Option<St
 /// Whether the requested version is older than `reported`, the version that the API reports.
 #[must_use]
 pub fn is_downgrade(reported: &str, requested: &str) -> bool {
-    // Versions that name a substitute server, such as MariaDB for MySQL, are not ordered here.
+    // A version that names its own database server, as when MariaDB substitutes for MySQL, never counts as being downgraded.
     aurora_beginning(reported).is_none()
         && Program::of_version(reported) != Program::Mariadb
         && requested != major_of(reported)

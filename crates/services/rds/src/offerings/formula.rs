@@ -23,9 +23,9 @@ pub enum FormulaError {
     /// The formula has a syntax error.
     #[error("the formula `{text}` cannot be parsed at character {at}")]
     Syntax {
-        /// The formula.
+        /// The text of the parameter formula that cannot be parsed.
         text: String,
-        /// Where reading stopped, from 0.
+        /// The position in the formula, from 0, at which parsing failed.
         at: usize,
     },
     /// A name that is no variable.

@@ -1,9 +1,9 @@
 //! The libraries that a PostgreSQL server may load into every backend.
 
-/// A library, and where Debian has it.
+/// A PostgreSQL library that may be preloaded, with the Debian package that has it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PreloadLibrary {
-    /// As in `shared_preload_libraries`.
+    /// The library's name as `shared_preload_libraries` lists it.
     pub name: &'static str,
     /// The suffix of the library's Debian package after `postgresql-MAJOR-`; none if the library comes with the server.
     package: Option<&'static str>,
@@ -33,7 +33,7 @@ const fn library(name: &'static str, package: Option<&'static str>) -> PreloadLi
 }
 
 impl PreloadLibrary {
-    /// Debian's package for a major version.
+    /// The Debian package that has this library for a major version of PostgreSQL.
     #[must_use]
     pub fn package(&self, major: &str) -> String {
         match self.package {

@@ -1,4 +1,4 @@
-//! The offer of RDS: instance classes, parameter defaults and formulas, and who owns which parameter.
+//! The offerings of RDS: instance classes, engine parameters' defaults and formulas, and which parameters users may set.
 //!
 //! Pure tables and functions over them. Must not know records, nor any I/O.
 

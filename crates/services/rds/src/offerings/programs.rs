@@ -34,7 +34,7 @@ pub struct Traits {
     pub replicates_pages: bool,
     /// The first version whose read replicas can have replicas.
     pub cascades_since: &'static [u64],
-    /// Whether its protocol has cancel requests, which gateways must inspect.
+    /// Whether the server's wire protocol has cancel requests, which gateways must inspect.
     pub has_cancel_requests: bool,
     /// Whether the server sends the first message of a connection.
     pub greets_first: bool,
@@ -73,7 +73,7 @@ const POSTGRES: Traits = Traits {
     cache_size: ("shared_buffers", 8_192),
     cache_size_max: None,
     verifier: PasswordVerifier::scram,
-    // Roles and databases that RDS makes itself, and the words of appendix C of PostgreSQL's manual.
+    // These are the roles and databases that RDS creates itself, and the key words in appendix C of PostgreSQL's manual.
     reserved: rules::postgres::RESERVED_NAMES,
     user_chars_max: 63,
     has_package_per_series: true,
@@ -182,7 +182,7 @@ impl Program {
         self.traits().title
     }
 
-    /// Debian's package.
+    /// The name of the Debian package that installs this database server.
     #[must_use]
     pub fn package(self) -> &'static str {
         self.traits().package

@@ -5,29 +5,29 @@ use serde::{Deserialize, Serialize};
 /// One parameter that an engine knows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParameterSpec {
-    /// As in `work_mem`.
+    /// The engine parameter's name, as in `work_mem`.
     pub name: String,
     /// When a change of the parameter takes effect.
     pub context: ParameterContext,
     /// `bool`, `integer`, `real`, `string`, `enum`, or `words` for several words with commas between them.
     pub data_type: String,
-    /// Smallest and largest value of a number, in the parameter's own unit.
+    /// The minimum and maximum of a numeric engine parameter, in the parameter's own unit.
     pub range: Option<(String, String)>,
     /// The allowed values of an enum parameter, if the engine reports them.
     pub allowed: Vec<String>,
     /// The engine's own default.
     pub default: String,
-    /// Its description.
+    /// The engine parameter's description.
     pub description: String,
 }
 
 /// When a change of a parameter takes effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ParameterContext {
-    /// Fixed when the engine was built or its data made: not modifiable.
+    /// The parameter cannot be modified: it was fixed when the engine was built, or when its data was initialized.
     Internal,
-    /// At the next start (`static`).
+    /// A change of the parameter takes effect at the engine's next start. AWS calls it `static`.
     Start,
-    /// With a reload (`dynamic`).
+    /// A change of the parameter takes effect when the engine reloads its configuration. AWS calls it `dynamic`.
     Reload,
 }

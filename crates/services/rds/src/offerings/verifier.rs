@@ -44,7 +44,7 @@ impl PasswordVerifier {
         PasswordVerifier::with_salt(password, &salt)
     }
 
-    /// The text that `ALTER ROLE … PASSWORD` or `IDENTIFIED` takes.
+    /// The password hash as text, for `ALTER ROLE … PASSWORD` or `IDENTIFIED`.
     #[must_use]
     pub fn expose(&self) -> &str {
         &self.0

@@ -21,10 +21,10 @@ pub struct Database {
     pub epoch: Epoch,
     /// Whether this is a serverless database that pauses when it has no connections.
     pub pauses: bool,
-    /// Its DB instances.
+    /// The database's DB instances.
     pub members: Vec<DatabaseMember>,
-    /// The ids of this database's instances that DB proxies must keep draining: they are about to reboot, or their agents end the
-    /// drain themselves.
+    /// The ids of this database's instances that DB proxies must keep draining. Each is either about to reboot, or has a drain that
+    /// its agent will end.
     pub rebooting: Vec<String>,
 }
 
@@ -51,7 +51,7 @@ impl Database {
             .or(cluster.map(Database::of_cluster)))
     }
 
-    /// The database with this identifier, in lower case.
+    /// Looks up the DB instance or cluster with this identifier, which must be in lower case.
     pub(crate) fn named(
         view: &View,
         name: &str,
@@ -148,7 +148,7 @@ impl Database {
         }
     }
 
-    /// The id of the endpoint that leads to its readers, if it has any.
+    /// The id of the database's reader endpoint; none if it has no reader instances.
     pub fn reader_endpoint(&self) -> Option<String> {
         self.members
             .iter()

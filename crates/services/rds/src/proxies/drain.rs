@@ -58,7 +58,7 @@ impl Record for Drain {
 /// Whether DB proxies have drained, so that a planned failover or reboot may begin.
 #[derive(Debug)]
 pub enum Clearance {
-    /// The interruption may begin.
+    /// The planned failover or reboot may begin.
     Granted,
     /// The failover or reboot must wait for DB proxies to drain. The plan, if any, requests that drain from the gateways.
     Pending(Option<Plan>),
@@ -227,7 +227,7 @@ impl Drain {
             && now.millis_since(self.since) < EXPIRY_MS
     }
 
-    /// Whether the drain's grace period still lets running transactions finish.
+    /// Whether transactions that were running when DB proxies began this drain still have time to finish.
     pub fn has_grace(&self, now: UnixMillis) -> bool {
         now.millis_since(self.since) < GRACE_MS
     }

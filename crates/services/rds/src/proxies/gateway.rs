@@ -29,7 +29,7 @@ pub struct Health {
     pub database: String,
     /// `TargetHealth.Reason`; none if a login succeeded.
     pub reason: Option<String>,
-    /// The secrets and logins that failed.
+    /// `TargetHealth.Description`: which of the proxy's secrets and test logins failed.
     pub description: Option<String>,
 }
 

@@ -15,7 +15,7 @@ use crate::offerings::Program;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the others are AWS's members")]
 pub struct Proxy {
-    /// The end of its ARN, as in `prx-0123456789abcdef0`.
+    /// The DB proxy's generated id, which ends its ARN, as in `prx-0123456789abcdef0`.
     pub resource_id: String,
     pub family: EngineFamily,
     pub auth: Vec<ProxyAuth>,
@@ -39,7 +39,7 @@ pub enum EngineFamily {
     Postgresql,
 }
 
-/// `UserAuthConfig`.
+/// One user's login settings for a DB proxy: AWS's `UserAuthConfig`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "they are AWS's members")]
 pub struct ProxyAuth {
@@ -55,7 +55,8 @@ pub struct ProxyAuth {
 #[allow(missing_docs, reason = "the others are AWS's members")]
 pub struct TargetGroup {
     pub resource_id: String,
-    /// The resource id of an instance or a cluster, which may have been deleted.
+    /// The resource id of the DB instance or cluster that is registered as the proxy's target. That database may since have been
+    /// deleted.
     pub database: Option<String>,
     pub max_connections_percent: u32,
     pub max_idle_percent: u32,
@@ -65,7 +66,7 @@ pub struct TargetGroup {
     pub tags: Vec<Tag>,
 }
 
-/// An address at which a proxy listens.
+/// One endpoint of a DB proxy: an address at which the proxy accepts clients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "they are AWS's members")]
 pub struct ProxyEndpoint {
@@ -104,7 +105,7 @@ impl EngineFamily {
         }
     }
 
-    /// The port that clients assume, because the API reports none.
+    /// The port of a DB proxy for this engine family. Clients assume it, because the API reports no port for a proxy.
     pub fn port(self) -> u16 {
         match self {
             EngineFamily::Mysql => 3306,
@@ -119,7 +120,7 @@ pub fn is_proxy_endpoint(id: &str) -> bool {
 }
 
 impl Proxy {
-    /// The name of the target group, and of the first endpoint.
+    /// The name of a DB proxy's only target group, and of the endpoint that the proxy is created with.
     pub const DEFAULT: &str = "default";
 
     /// The id in the endpoint table of one of a proxy's endpoints.
@@ -131,7 +132,7 @@ impl Proxy {
         }
     }
 
-    /// Its endpoints by their ids in the endpoint table.
+    /// The DB proxy's endpoints, by their ids in the catalog's endpoint table.
     pub fn listeners(&self, name: &str) -> BTreeMap<String, &ProxyEndpoint> {
         self.endpoints
             .iter()

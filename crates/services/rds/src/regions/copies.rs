@@ -79,7 +79,7 @@ fn move_packs(bytes: &[u8], folder: &str) -> Result<(Vec<u8>, Vec<String>), Stri
 
 type EventBuilder = fn(UnixMillis, &ResourceOwner, &str, &str, EventCategory) -> (String, Event);
 
-/// A snapshot of an instance or of a cluster.
+/// A DB snapshot or DB cluster snapshot that can be copied from another region.
 pub(super) trait Copied: Record {
     const EVENT: EventBuilder;
     const WANTED: fn(String) -> Wanted;
@@ -184,8 +184,8 @@ impl Envoy {
         .await
     }
 
-    /// Requests the snapshot again, which renews this region's permission to read it. That permission expires in a long outage,
-    /// and a copy begun by an earlier release has none.
+    /// Asks the source region for the snapshot again, which renews this region's permission to read it. That permission expires in
+    /// a long outage, and a copy begun by an earlier release has none.
     async fn ask_again<S: Copied>(&self, source: &str) -> Result<(), EnvoyError> {
         if let Ok(arn) = source.parse::<Arn>()
             && let Some((_, id)) = arn.resource.split_once(':')
@@ -231,7 +231,7 @@ impl Envoy {
         Ok(())
     }
 
-    /// Copies one object, unless it is here already.
+    /// Copies one archive object from another region, unless this region's archive already has the copy.
     pub(super) async fn copy_object(
         &self,
         from: &Neighbour,

@@ -1,6 +1,6 @@
-//! Polls the regions that this one replicates from, while this node leads the catalog.
+//! Polls the regions from which this region replicates RDS databases and backups, while this node is the catalog's Raft leader.
 //!
-//! Each step starts from the records and is idempotent, even if an earlier leader still runs the same step.
+//! Each step starts from the catalog's records and is idempotent, even if an earlier leader still runs the same step.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -36,13 +36,13 @@ const COPIES_MAX: usize = 4;
 
 /// The task that polls other regions for the replicas, snapshot copies and backups that this region follows.
 pub struct Envoy {
-    /// The catalog.
+    /// This region's catalog.
     pub catalog: Catalog,
     /// The links to other regions.
     pub links: Arc<Links>,
-    /// This region's archive.
+    /// This region's backup archive, which receives the objects copied from other regions.
     pub archive: Option<Archive>,
-    /// This region and its account.
+    /// This region's name and AWS account, as its resources' ARNs have them.
     pub owner: ResourceOwner,
     /// The address that this host's endpoints share.
     pub endpoint_address: IpAddr,

@@ -10,7 +10,8 @@ use super::Envoy;
 use crate::global::{Copies, GlobalCluster, member_of};
 
 const RECORDS_AT_ONCE: usize = 32;
-/// A global cluster's member that has no cluster record after this long has left, or its creation has failed.
+/// How long a region may be listed as a global cluster's member without having a cluster record. After that, the cluster has left,
+/// or its creation has failed.
 const JOIN_MS_MAX: u64 = 30_000;
 
 /// The versions of global clusters' records that another region has acknowledged, by id.

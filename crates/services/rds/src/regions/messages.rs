@@ -27,7 +27,7 @@ pub(super) const LEAVE: &str = "rds.leave";
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Wanted {
     Instance(String),
-    /// A cluster's record, with that of its volume.
+    /// Look up the cluster with this id, together with its volume's record.
     Cluster(String),
     Snapshot(String),
     ClusterSnapshot(String),
@@ -80,7 +80,7 @@ pub(super) struct ClusterSource {
     pub(super) seed: Option<ClusterSnapshot>,
 }
 
-/// The target of a tunnel: the primary that a replica follows.
+/// The target of a cross-region replication tunnel: the primary from which this replica replicates, at this epoch.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Upstream {
     pub(super) replica: String,

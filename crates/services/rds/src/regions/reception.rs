@@ -164,7 +164,7 @@ async fn receive(
     if !txn.is_empty() {
         catalog.commit(txn).await?;
     }
-    // Grant access only to the newest snapshot: the other region requests an older one when it needs it.
+    // Let the other region read only the newest snapshot from the archive. It requests access to an older one when it needs that.
     if let Some(newest) = snapshots
         .iter()
         .max_by_key(|stored| stored.record.created_at)
@@ -280,7 +280,7 @@ fn global_primary(
         .is_some_and(|it| {
             it.record.members.contains_key(from) && it.record.history == theirs.history
         });
-    // A primary that was demoted in a switchover still counts, because it has log left to send.
+    // A primary cluster that a switchover has demoted may still be replicated from, because it has log left to send.
     let leads = |it: &Cluster| {
         it.global.as_ref().is_some_and(|own| {
             own.shares_history(theirs) && (it.replicates.is_none() || own.demotion.is_some())

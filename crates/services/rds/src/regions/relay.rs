@@ -125,7 +125,8 @@ impl Way {
             .peer_certificates()
             .and_then(<[_]>::first);
         let certificate = certificate.and_then(|der| webpki::EndEntityCert::try_from(der).ok());
-        // Check the certificate's name too: the region's authority also signs for gateways and other regions.
+        // Check that the client certificate is the replication role's. The region's CA also signs certificates for gateways and
+        // other regions.
         if !certificate
             .is_some_and(|certificate| certificate.subject().ends_with(REPLICATION_ROLE.as_bytes()))
         {

@@ -12,7 +12,7 @@ use super::copies::{Copied, MoveManifest};
 /// The dependencies of a node's RPC handlers for other regions.
 #[derive(Clone)]
 pub struct CrossRegionHandlers {
-    /// The catalog.
+    /// This region's catalog.
     pub catalog: Catalog,
     /// This region's archive.
     pub archive: Option<Archive>,

@@ -20,14 +20,15 @@ use crate::model::Instance;
 /// The name of the region's secret that holds the key of the replication CAs.
 const SECRET: &str = "replication";
 
-/// The facts that the certificates of a resource's engines are made from.
+/// The inputs from which the TLS certificates of a DB instance's or cluster's engines are issued.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Trust {
     resource_id: String,
     replicas: BTreeSet<String>,
     /// The DNS names of the cluster's global writer endpoints, in all regions.
     global_names: Vec<String>,
-    /// The key of the replication certificate authorities. None only until the first node of this release has registered.
+    /// The region's secret key for its databases' replication CAs. None only until the first node whose release supports them has
+    /// registered.
     key: Option<String>,
     has_earlier_nodes: bool,
 }
@@ -112,7 +113,7 @@ impl Trust {
         (&self.key, self.has_earlier_nodes) == (&later.key, later.has_earlier_nodes)
     }
 
-    /// The client certificate with which the resource's engines connect for replication.
+    /// Issues the TLS client certificate with which this database's engines connect to a primary for replication.
     pub(crate) fn client(&self, issuer: &EngineIssuer) -> io::Result<IssuedCertificate> {
         let issued = match self.key.as_ref().filter(|_| !self.has_earlier_nodes) {
             Some(key) => ReplicationAuthority::of(key, &self.resource_id)

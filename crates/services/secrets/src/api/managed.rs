@@ -1,4 +1,4 @@
-//! The operations on master passwords.
+//! The Secrets Manager operations on the secrets that hold RDS master passwords.
 
 use std::time::Duration;
 
@@ -71,7 +71,8 @@ impl Request<'_> {
             .ok_or_else(refusal::not_found)
     }
 
-    /// The secret, and whether its newest password is still on its way to the engine.
+    /// Finds the master password secret that the request names. Also returns whether its database has yet to apply the newest
+    /// password.
     async fn staged(&self) -> Result<(Stored<Secret>, bool), Refusal> {
         let secret = self.secret().await?;
         let is_pending = secret.record.previous.is_some()

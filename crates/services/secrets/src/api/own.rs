@@ -45,7 +45,7 @@ pub(crate) struct OwnSecret {
 #[derive(Clone, Serialize, Deserialize)]
 struct Version {
     created_at: UnixMillis,
-    /// `SecretString` or `SecretBinary`.
+    /// The request parameter that held this version of the secret's value: `SecretString` or `SecretBinary`.
     member: String,
     value: String,
 }
@@ -357,7 +357,7 @@ fn settled(secret: &mut OwnSecret) -> Result<&OwnSecret, Refusal> {
     Ok(secret)
 }
 
-/// The prefixes of the catalog's keys that change with any secret.
+/// The catalog key prefixes of users' secrets and of RDS-managed secrets.
 pub fn tables() -> [String; 2] {
     [
         quorate_control::key_of::<OwnSecret>(""),

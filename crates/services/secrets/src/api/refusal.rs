@@ -1,4 +1,4 @@
-//! The refusals that only Secrets Manager has.
+//! The API errors that are specific to Secrets Manager.
 
 use quorate_kms::KeyError;
 use quorate_wire::frame::Refusal;

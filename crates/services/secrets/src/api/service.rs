@@ -26,7 +26,7 @@ pub struct SecretsService {
     pub(super) is_forwarded: bool,
 }
 
-/// One call to one region.
+/// The context of one Secrets Manager call to one region.
 pub(super) struct Request<'a> {
     pub(super) service: &'a SecretsService,
     pub(super) call: &'a Call,

@@ -36,7 +36,7 @@ fn size_is_limited_to_4096_bytes() {
         refusal(&format!("{} = :s", "a".repeat(4092))),
         "Expression size has exceeded the maximum allowed size; expression size: 4097"
     );
-    // The limit counts bytes, and is checked before anything else.
+    // The limit on an expression's size counts bytes, not characters. It is checked before anything else.
     assert_eq!(
         refusal(&"é".repeat(2049)),
         "Expression size has exceeded the maximum allowed size; expression size: 4098"
@@ -213,12 +213,12 @@ fn placeholders_must_be_defined() {
             "a = :x AND #x = :s",
             "An expression attribute value used in expression is not defined; attribute value: :x",
         ),
-        // Lexical checks come first, wherever the word is.
+        // A reserved word is reported before an undefined placeholder, even if it comes later in the expression.
         (
             "a = :x AND name = :s",
             "Attribute name is a reserved keyword; reserved keyword: name",
         ),
-        // After the lexical checks, the leftmost error is reported.
+        // If the expression has no lexical error, its leftmost error is reported.
         (
             "begins_with(a, :n) AND b = :x",
             "Incorrect operand type for operator or function; operator or function: begins_with, operand type: N",

@@ -1,4 +1,4 @@
-//! Key conditions.
+//! Tests of the parser for a DynamoDB query's `KeyConditionExpression`.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! The maps of names and values.
+//! Tests of the validation of `ExpressionAttributeNames` and `ExpressionAttributeValues`.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Projections.
+//! Tests of parsing and applying a `ProjectionExpression`.
 
 use super::*;
 

@@ -216,7 +216,8 @@ fn what_the_item_must_have() {
         ("REMOVE s[0]", PATH),
         ("ADD gone.x :one", PATH),
         ("DELETE gone.x :ab", PATH),
-        // Type errors come before missing attributes, wherever they are; other errors are reported from the last clause first.
+        // An update expression's type errors are reported before its missing attributes, wherever they occur. Among other errors,
+        // the one in the last clause is reported.
         ("SET a = gone, b = n + s", TYPE),
         ("SET a = gone REMOVE gone.x", PATH),
         ("SET gone.x = :v, a = gone", PATH),

@@ -118,7 +118,7 @@ fn words_and_placeholders() {
             "SET a = :gone, b = #gone",
             "An expression attribute name used in the document path is not defined; attribute name: #gone",
         ),
-        // The error of an update's last action is reported first.
+        // Two actions of this update expression have errors. The error of the last action is the one reported.
         (
             "SET a = :first REMOVE b ADD c :last",
             "An expression attribute value used in expression is not defined; attribute value: :last",
@@ -154,7 +154,7 @@ fn paths_may_not_clash() {
             "REMOVE l[1], l[1]",
             clash("overlap", "[l, [1]]", "[l, [1]]"),
         ),
-        // Overlaps are checked before values are resolved.
+        // Overlapping document paths are reported before an undefined value placeholder is.
         ("SET a = :gone, a = :gone", clash("overlap", "[a]", "[a]")),
     ] {
         assert_eq!(refusal(text), expected, "{text}");

@@ -1,4 +1,4 @@
-//! Short ways to write values and items.
+//! Test helpers that build DynamoDB attribute values and items.
 
 use std::collections::{BTreeMap, BTreeSet};
 

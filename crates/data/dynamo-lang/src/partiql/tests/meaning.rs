@@ -1,4 +1,4 @@
-//! Conditions, columns, items and updates.
+//! Tests of the semantics of PartiQL's conditions, columns, items and updates.
 
 use super::*;
 use crate::{AttributeValue, Updated};

@@ -1,4 +1,4 @@
-//! Statements that are refused.
+//! Tests of the errors for invalid PartiQL statements.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Recoveries over segments in memory.
+//! Tests of a new writer's recovery of a volume, with in-memory segments.
 
 use super::super::messages::{Append, Complete};
 use super::super::{Change, PageId, Record, Segment};

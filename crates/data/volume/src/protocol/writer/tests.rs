@@ -72,8 +72,8 @@ fn a_doubled_group_needs_both_sets_and_settles_when_the_new_copy_is_filled() {
     let both = Membership::first().doubled(5, 6).unwrap();
     writer.change_membership(group, both);
     writer.allocate(PageId(0), true).unwrap();
-    // Copies 0, 1, 2 and the one being replaced acknowledge. That is a write quorum (four) of the old set of copies, but only three
-    // of the new set.
+    // Copies 0, 1 and 2 acknowledge the record, and so does copy 5, which is being replaced. These four are a write quorum of the
+    // old set of copies, but only three of them are in the new set.
     all_reach(&mut writer, 0, 0..3, 2);
     writer.reached(group, 5, Lsn(2));
     assert_eq!(writer.vdl(), Lsn(1));
@@ -89,7 +89,8 @@ fn a_replaced_copy_stays_until_the_others_have_what_counted_with_it() {
     let group = GroupIndex(0);
     writer.allocate(PageId(10), true).unwrap();
     writer.allocate(PageId(0), true).unwrap();
-    // The volume's durable LSN cannot advance, because the other protection group has not acknowledged its record.
+    // Protection group 0 acknowledges its record. The volume's durable LSN still cannot advance, because the other group has not
+    // acknowledged its earlier record.
     all_reach(&mut writer, 0, 2..6, 2);
     assert_eq!(writer.vdl(), Lsn(0));
     writer.change_membership(group, Membership::first().doubled(5, 6).unwrap());

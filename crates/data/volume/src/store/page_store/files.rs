@@ -64,7 +64,7 @@ impl From<Compressed> for Page {
     }
 }
 
-/// The size of a page file's live entries, those that the index points to, including their headers.
+/// The total size of a page file's live entries, including their headers. An entry is live while the page index points to it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Live {
     pub(super) stored_bytes: u64,

@@ -39,7 +39,7 @@ pub(in crate::store) struct Meta {
     pub(in crate::store) stored_bytes: u64,
 }
 
-/// The key of a row that records which version supersedes a page version.
+/// The key of a page index row that records the LSN at which a page version was superseded, for garbage collection.
 #[derive(Clone, Copy)]
 pub(in crate::store) struct SupersededKey([u8; 29]);
 
@@ -55,7 +55,7 @@ impl SupersededKey {
 pub(in crate::store) struct Removed {
     pub(in crate::store) rows: usize,
     pub(in crate::store) bytes: u64,
-    /// The key at which the scan resumes; none at the end.
+    /// The key at which the next scan for superseded page versions resumes; none once the scan is complete.
     pub(in crate::store) next: Option<SupersededKey>,
 }
 
@@ -64,7 +64,7 @@ pub(in crate::store) struct PageStore {
     pub(super) rows: Keyspace,
     pub(super) folder: PageFolder,
     files: Mutex<PageFiles>,
-    /// Write-locked while a batch's rows are applied to the page index, so that no snapshot sees half a batch.
+    /// Write-locked while a write batch is applied to the page index, so that no read snapshot of the index sees half a batch.
     pub(super) applying: RwLock<()>,
     /// The cursor of the migration to storage format 2: the last page version known to be converted; none once all are. Locked
     /// while space is reclaimed.
@@ -94,7 +94,8 @@ impl PageStore {
         }
         let folder = PageFolder::open(&folder.join("page-files"), options.cipher.clone())?;
         let files = PageFiles::open(folder.clone(), options.page_file_bytes, live)?;
-        // Only storage format 1 used the database's key-value separation, so that identifies an old store.
+        // Detect a page store that must still be migrated from storage format 1. Only that format used fjall's key-value
+        // separation.
         let migrates = rows.is_kv_separated() && !rows.contains_key([MIGRATED])?;
         Ok(PageStore {
             db,
@@ -198,7 +199,8 @@ impl PageStore {
         )
     }
 
-    /// All versions of pages from `from` on, by page, newest first.
+    /// Iterates over all page versions stored under the segment or layer `number`, from the page `from` on. They are ordered by
+    /// page, and newest first within a page.
     pub(in crate::store) fn versions(
         &self,
         number: u32,
@@ -238,8 +240,8 @@ impl PageStore {
         batch.rows.insert(&self.rows, key, value);
     }
 
-    /// Garbage-collects page versions: scans up to `rows_max` from `from` on that were superseded at or below `kept.oldest`.
-    /// Removes those that no reader can see.
+    /// Garbage-collects page versions that were superseded at or below the LSN `kept.oldest`. Scans at most `rows_max` of them,
+    /// starting at the key `from`, and removes those that no reader can see.
     pub(in crate::store) fn remove_superseded(
         &self,
         batch: &mut Batch,
@@ -264,7 +266,8 @@ impl PageStore {
             let by = Lsn(number_at(&key, 5));
             let page = PageId(number_at(&key, 13));
             let version = Lsn(number_at(&key, 21));
-            // A page version marked as superseding itself is an all-zero page. It is needed only while it masks older versions.
+            // An all-zero page version is recorded as superseded at its own LSN. It must stay only while the page has older
+            // versions, which would otherwise become visible.
             let is_seen = match by == version {
                 true => self.is_hiding(number, page, version, &seen)?,
                 false => kept.needs(version, by),
@@ -285,7 +288,7 @@ impl PageStore {
         Ok(removed)
     }
 
-    /// Whether the page has versions older than `version`, other than those in `but`.
+    /// Whether the page has a stored version older than the LSN `version`, ignoring those whose keys are in `but`.
     fn is_hiding(
         &self,
         number: u32,

@@ -99,7 +99,7 @@ fn goes_on_where_it_was_cut(fixture: &Fixture, torn: &[u8], wanted: [u64; 2]) {
     }
 }
 
-/// A segment's LSNs, state and damage.
+/// The data that a reopened store has of one segment: its records' LSNs, its protocol state, and any detected corruption.
 type Findings = (Vec<u64>, Option<Bytes>, Option<Damage>);
 
 /// Flips a bit in the log, opens the store three times, and returns the segments' state from each opening.

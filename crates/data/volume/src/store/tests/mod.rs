@@ -1,4 +1,4 @@
-//! Tests of the whole store.
+//! Tests of the segment store as a whole.
 
 mod copies;
 mod damage;

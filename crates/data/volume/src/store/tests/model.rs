@@ -1,4 +1,4 @@
-//! The store against a model that keeps every version of every page in memory.
+//! Tests the segment store against a model that keeps every version of every page in memory.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ const PAGES: [u64; 4] = [0, 1, 7, (1 << 44) - 1];
 
 #[derive(Debug, Clone)]
 enum Step {
-    /// Appends a segment's next log record, after skipping `skip` LSNs.
+    /// A test step that appends a segment's next log record, after skipping `skip` LSNs.
     Write {
         copy: u32,
         skip: u64,
@@ -25,7 +25,7 @@ enum Step {
         copy: u32,
         bytes: Vec<u8>,
     },
-    /// Truncates a fraction of the uncoalesced records, and begins an epoch.
+    /// A test step that truncates a fraction of a segment's uncoalesced log records, and begins a new epoch.
     Discard {
         copy: u32,
         share: u64,
@@ -36,7 +36,7 @@ enum Step {
         keep_share: u64,
         /// Optionally pins one more LSN for reading, below the range of LSNs that all stay readable.
         point_share: Option<u64>,
-        /// Whether the LSNs that were pinned for reading earlier are released.
+        /// Whether this test step releases the LSNs that earlier steps pinned for reading.
         lets_go: bool,
     },
     Truncate,
@@ -49,12 +49,12 @@ enum Step {
         page: usize,
         share: u64,
     },
-    /// Recreates a segment as a copy-on-write clone of another.
+    /// A test step that recreates a segment as a copy-on-write clone of another.
     Fork {
         from: u32,
         by: u32,
     },
-    /// Merges pages from a copy-on-write layer that is no longer shared.
+    /// A test step that merges pages into a segment from a copy-on-write layer that is no longer shared.
     Fold {
         copy: u32,
     },
@@ -94,7 +94,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// A segment's expected content.
+/// The test's reference model of one segment's expected content.
 #[derive(Clone, Default)]
 struct Model {
     records: BTreeMap<u64, Record>,

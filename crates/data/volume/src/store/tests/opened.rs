@@ -13,8 +13,8 @@ pub(crate) fn opened(file: &[u8]) -> Vec<u8> {
             .decrypt(context, file[at..].get(..length)?)
             .ok()
     };
-    // A record's ciphertext follows the frame's header, the record's header and page id, and one byte. A page's follows its key
-    // and its length.
+    // In a log file, a record's ciphertext follows the frame's header, the record's header and page id, and one more byte. In a
+    // page file, a page's ciphertext follows its key and its length.
     let record = |at| open(at, before(at, 34, 33)?, length(at, 54)?.checked_sub(34)?);
     let page = |at| open(at, before(at, 25, 21)?, length(at, 4)?);
     let mut plain = file.to_vec();

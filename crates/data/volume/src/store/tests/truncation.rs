@@ -41,7 +41,8 @@ fn idle_segments_do_not_hold_the_log() {
     begin(&fixture);
     for rounds in [1..100, 100..200] {
         idle_and_busy(&fixture, rounds);
-        // Allow for the retention limit, a partly filled file, and the live frames that were rewritten last.
+        // The bound on the log's size allows for the retention limit, a partly filled file, and the live frames that truncation
+        // last rewrote.
         let bytes = fixture.store().log_bytes();
         assert!(bytes < 1_500 + 2 * 500 + 1_000, "{bytes}");
         check_idle(&fixture);

@@ -157,7 +157,7 @@ fn a_failed_sync_stops_the_store_for_good() {
     store
         .coalesce(&segment(0), Lsn(1), &keep_from(1))
         .unwrap_err();
-    // Unconfirmed entries may survive, and confirmed ones must.
+    // After the store is reopened, every entry whose sync was confirmed must be there. Unconfirmed entries may be there too.
     fixture.reopen();
     assert_eq!(fixture.read(0, 0, 1), page("kept"));
 }

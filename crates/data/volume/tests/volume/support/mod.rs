@@ -309,7 +309,7 @@ impl Region {
         bytes.sum()
     }
 
-    /// Every node removes a volume.
+    /// Removes a volume's segments from every node.
     pub(crate) fn forget(&self, volume: &VolumeId) {
         for node in self.nodes.values() {
             let host = node.running.as_ref().and_then(|r| r.host.as_ref());
@@ -324,7 +324,7 @@ impl Region {
         VolumeView::open_acknowledged(caller, layout, self.id('b'), id, DEADLINE).await
     }
 
-    /// A reader of the volume's log.
+    /// Creates a reader of the test volume's redo log, in zone b.
     pub(crate) fn redo(&self, id: u64) -> RedoSource {
         let caller = self.caller.clone();
         let layout = self.layout.clone();
@@ -410,7 +410,7 @@ impl Region {
         panic!("no file holds the text");
     }
 
-    /// Waits until the files in a folder of a zone's node hold a text so many times.
+    /// Waits until `text` occurs at least `times` times in the files of a folder on the zone's node.
     pub(crate) async fn wait_for_text(&self, zone: char, folder: &str, text: &[u8], times: u64) {
         let folder = self.nodes[&self.id(zone)].folder.path().join(folder);
         let count = || {
@@ -445,7 +445,7 @@ impl Region {
         hosts.any(|host| host.removes_some(layout))
     }
 
-    /// Has every node turn its records into pages.
+    /// Makes every running node apply its log records to its pages at once.
     pub(crate) async fn coalesce(&self) {
         for node in self.nodes.values() {
             if let Some(host) = node.running.as_ref().and_then(|r| r.host.as_ref()) {

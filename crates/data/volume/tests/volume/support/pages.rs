@@ -1,4 +1,4 @@
-//! Short ways to write and read a page.
+//! Test helpers that write and read a volume's pages.
 
 use bytes::Bytes;
 use quorate_volume::protocol::PageId;

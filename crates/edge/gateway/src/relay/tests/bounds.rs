@@ -1,4 +1,4 @@
-//! The bounds on connections.
+//! Tests of the relay's connection limits, and of its timeout for silent clients.
 
 use super::*;
 

@@ -29,7 +29,7 @@ async fn a_port_that_is_taken_is_free_at_another_address() {
     let given = [(); 2].map(|()| world.relay.reserve(port.into()).unwrap());
     assert_eq!(given.map(|at| at.host), own.map(Some));
     assert_eq!(given.map(|at| at.port), [port; 2]);
-    // An endpoint that moves to another port keeps its address.
+    // An endpoint that moves to another port keeps its IP address.
     let other = given[1].with_port(port - 1);
     assert_eq!(world.relay.reserve(other), Some(other));
     // Once the port is taken on every address, a port from the range is given instead.

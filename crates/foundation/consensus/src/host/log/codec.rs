@@ -37,7 +37,7 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     postcard::to_extend(value, vec![FORMAT]).expect("Raft's types are plain data")
 }
 
-/// Why stored bytes are no value.
+/// Why a value stored in the shared Raft log cannot be decoded.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DecodeError {
     #[error("this build cannot read format {0:?}")]

@@ -18,16 +18,16 @@ const MEMTABLE_BYTES: u64 = 32 << 20;
 /// A keyspace of the shared Raft log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Space {
-    /// Entries, under the group's number and the index.
+    /// Raft log entries, keyed by the group's number and the entry's index.
     Entries,
-    /// A group's metadata, keyed by its number and a kind.
+    /// The Raft groups' metadata, such as votes, keyed by the group's number and the kind of metadata.
     Meta,
 }
 
-/// One row that changes.
+/// A write or deletion of one row of the shared Raft log, on a simulated disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    /// The keyspace.
+    /// The keyspace of the shared Raft log that the row is in.
     pub space: Space,
     /// The row's key.
     pub key: Vec<u8>,
@@ -40,13 +40,13 @@ pub type Rows = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// A simulated disk. Writes are readable at once, but a crash may lose them until they are synced.
 pub trait LogDisk: Send + Sync {
-    /// The row of a key.
+    /// Reads the value stored under a key; none if there is no such row.
     fn get(&self, space: Space, key: &[u8]) -> Option<Vec<u8>>;
     /// The rows from one key to before another.
     fn range(&self, space: Space, from: &[u8], to: &[u8]) -> Rows;
     /// Writes changes together: after a crash all of them are there or none.
     fn write(&self, changes: Vec<Change>);
-    /// How long the next sync takes.
+    /// The simulated duration of this disk's next fsync.
     fn sync_time(&self) -> Duration;
     /// Makes all that was written durable.
     ///
@@ -55,7 +55,7 @@ pub trait LogDisk: Send + Sync {
     fn sync(&self) -> io::Result<()>;
 }
 
-/// Where the log is kept.
+/// The storage of the shared Raft log: a fjall database, or a simulated disk.
 #[derive(Clone)]
 pub(crate) enum Disk {
     Fjall {
@@ -66,7 +66,7 @@ pub(crate) enum Disk {
     Simulated(Arc<dyn LogDisk>),
 }
 
-/// Changes that are written together.
+/// A batch of row changes that is written to the shared Raft log atomically.
 pub(crate) enum Batch {
     Fjall(encrypted::Batch),
     Simulated(Vec<Change>),
@@ -170,7 +170,7 @@ impl Disk {
         }
     }
 
-    /// The row of a key in `meta`.
+    /// Reads the value under a key in the keyspace of the Raft groups' metadata.
     pub(crate) fn meta(&self, key: &[u8]) -> fjall::Result<Option<Vec<u8>>> {
         match self {
             Disk::Fjall { meta, .. } => meta.get(key),

@@ -60,7 +60,8 @@ fn unreadable(e: &(dyn std::error::Error + 'static)) -> StorageError {
 }
 
 impl GroupLog {
-    /// Reads what the shared log has of the group. Blocks.
+    /// Opens one Raft group's log, by reading its vote, its purge and flush positions and its last entry from the shared log.
+    /// Blocks.
     pub(crate) fn open(
         group: GroupId,
         own: VoterId,
@@ -170,8 +171,8 @@ impl GroupLog {
         Ok(found.first().is_some_and(|found| found.log_id == entry))
     }
 
-    /// Discards all entries, and restarts the log after `entry`, which the state machine's durable state covers. Other entries
-    /// are older or were never committed. The log must not be in use yet.
+    /// Discards all of the group's Raft log entries, so that the log continues after `entry`, which the state machine has durably
+    /// applied. The discarded entries are older than that, or were never committed. Call it before the log is used.
     pub(crate) fn begin_behind(&self, entry: Option<LogId>) -> io::Result<()> {
         let Some(entry) = entry else {
             return Ok(());
@@ -211,13 +212,15 @@ impl GroupLog {
 
     /// Records that the state machine is durable up to this position, so that the log below it may be purged.
     pub(crate) fn note_flushed(&self, meta: &SnapshotMeta) -> io::Result<()> {
-        // Compare under the lock: a flush may finish after a newer snapshot was installed, and must not lower the position.
+        // Compare with the recorded flush position under the lock. A flush may finish after a newer snapshot was installed, and
+        // must not lower that position.
         let _one = self.state();
         let known = self.flushed.borrow().as_ref().map(|m| m.last_log_id);
         if known >= Some(meta.last_log_id) {
             return Ok(());
         }
-        // Queue the write before notifying waiters, so that a purge that depends on it reaches the disk after it.
+        // Queue the write of the flush position before notifying waiters. A log purge that relies on this position then reaches the
+        // disk after it.
         self.shared
             .write(self.group, Write::Meta(Kind::Flushed, encode(meta)))?;
         self.flushed.send_replace(Some(meta.clone()));
@@ -232,7 +235,7 @@ impl GroupLog {
         }
     }
 
-    /// Removes all of the group that is on disk. Nothing may use the log any more.
+    /// Deletes the Raft group's log entries and metadata from disk. The group's log must not be used afterwards.
     pub(crate) async fn forget(&self) -> io::Result<()> {
         self.shared.barrier(self.group).await?;
         self.shared.write(self.group, Write::Forget)?;
@@ -289,7 +292,8 @@ impl GroupLog {
         if next == disk_end && disk_end < end {
             let used = entries.iter().map(size).sum();
             let space = bytes_max.saturating_sub(used);
-            // The cache may have evicted entries meanwhile. A short result is fine, because the rest is requested again.
+            // The cache may have evicted the next log entries during the disk read. Returning fewer entries is fine, because the
+            // caller requests the rest again.
             let state = self.state();
             if space > 0 && state.cache.first().is_some_and(|first| first <= disk_end) {
                 entries.extend(bounded(state.cache.range(disk_end, end), space));

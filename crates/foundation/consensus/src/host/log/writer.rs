@@ -1,4 +1,4 @@
-//! The one thread that writes and syncs the shared log.
+//! The single thread that writes and syncs the log that a node's Raft groups share.
 
 use std::io;
 use std::path::Path;
@@ -41,7 +41,7 @@ enum Message {
     Stop,
 }
 
-/// The disk of a host's log, and the queue to its writer.
+/// The log that a node's Raft groups share: its storage, and the queue to its writer thread.
 pub(crate) struct SharedLog {
     pub(crate) disk: Disk,
     pub(super) faults: Arc<Faults>,
@@ -113,7 +113,7 @@ impl SharedLog {
         (log, writer, waiting)
     }
 
-    /// Queues a change.
+    /// Queues one Raft group's write to the shared log.
     pub(crate) fn write(&self, group: GroupId, write: Write) -> io::Result<()> {
         self.poison.check()?;
         self.queue
@@ -139,7 +139,7 @@ impl SharedLog {
         self.write(group, Write::Append(*number, entries, done))
     }
 
-    /// Waits until all that this caller queued before is durable.
+    /// Waits until all writes that this caller has queued to the shared Raft log are durable.
     pub(crate) async fn barrier(&self, group: GroupId) -> io::Result<()> {
         let (done, waiting) = oneshot::channel();
         self.write(group, Write::Barrier(done))?;

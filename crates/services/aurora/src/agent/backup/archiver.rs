@@ -48,7 +48,7 @@ struct Archiver<'a> {
     layout: Layout,
     source: RedoSource,
     spool: Spool,
-    /// Up to where the log is archived.
+    /// The LSN up to which the volume's log is archived.
     stored: Lsn,
     /// The LSN up to which the archiver has read the log from the segments.
     read: Lsn,

@@ -147,7 +147,7 @@ impl AuroraHost {
             };
             let txn = Txn::new().replace(&stored, &next);
             match self.base.catalog.commit(txn).await {
-                // The controller wrote first; retry.
+                // The controller changed the backup's record concurrently, so reread it and retry.
                 Err(CatalogError::Conflict { .. }) => {}
                 other => return other.map(|_| Some(next)),
             }

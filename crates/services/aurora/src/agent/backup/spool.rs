@@ -13,14 +13,14 @@ use tokio::time::Instant;
 
 use crate::agent::transfer::TransferError;
 
-/// Once a spooled log file has this many bytes, it is closed at the next timestamp entry.
+/// Once a local file of volume log that awaits archiving has this many bytes, it is closed at the log's next timestamp entry.
 const FILE_BYTES: u64 = 16 << 20;
 /// The most files per folder. Archived log is deleted a folder at a time.
 const FOLDER_FILES_MAX: u64 = 512;
 /// The most bytes of spooled log that may await upload to the archive.
 const WAITING_BYTES_MAX: u64 = 1 << 30;
 
-/// A complete file that awaits upload.
+/// A closed local file of a volume's log that awaits upload to the archive.
 pub(super) struct Waiting {
     pub(super) file: ScratchFile,
     pub(super) folder: u32,
@@ -40,9 +40,9 @@ struct Open {
 /// The local queue of log files that await upload to the archive, in log order.
 pub(super) struct Spool {
     place: PathBuf,
-    /// The next file's header.
+    /// The header of the next log file that the spool begins.
     header: RedoHeader,
-    /// The index of the next file's folder, from 0.
+    /// The number, from 0, of the archive folder that the next log file goes into.
     folder: u32,
     open: Option<Open>,
     pub(super) waiting: VecDeque<Waiting>,
@@ -68,7 +68,7 @@ impl Spool {
         self.header.compresses = compresses;
     }
 
-    /// Whether all entries have been archived.
+    /// Whether all log entries given to the spool have been uploaded to the archive.
     pub(super) fn is_empty(&self) -> bool {
         self.open.is_none() && self.waiting.is_empty()
     }
@@ -100,7 +100,7 @@ impl Spool {
         Ok(())
     }
 
-    /// Closes the open file if it is older than `than`. Blocks.
+    /// Closes the spool's open log file, if it was begun at least `than` ago. Blocks.
     pub(super) fn end_when_older(&mut self, than: Duration) -> Result<(), TransferError> {
         match &self.open {
             Some(open) if open.since.elapsed() >= than => self.end_file(),

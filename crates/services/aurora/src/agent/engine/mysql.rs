@@ -66,7 +66,8 @@ pub(super) struct Mysql;
 #[async_trait]
 impl ClusterEngine for Mysql {
     fn shares_files(&self) -> bool {
-        // Readers cannot share the writer's files: applying the binlog puts the same rows into different pages.
+        // MySQL's readers cannot share the writer's files: a reader that applies the binlog puts the same rows into different pages
+        // than the writer.
         false
     }
 
@@ -328,12 +329,12 @@ impl Member {
         Ok(MysqlUpgrade::new(from, later, config, master))
     }
 
-    /// The role of a server that writes the volume.
+    /// The role configuration for a MySQL or MariaDB server that writes to the Aurora volume.
     fn writing(&self, assignment: &Assignment, replicates: bool) -> Result<MysqlRole, StepError> {
         Ok(MysqlRole::Writer {
             // A page that the volume writes atomically cannot be torn, and needs no doublewrite buffer.
             doublewrite: self.layout(assignment)?.page_bytes != Program::Mariadb.page_bytes(),
-            // Writes become durable in order, because a volume has one log.
+            // The server's file writes become durable in the order in which they were made, because the volume has a single log.
             in_order: true,
             replicates,
             pair: Pair::Apart,
@@ -357,7 +358,7 @@ fn with_table_names(
 ) -> Result<BTreeMap<String, String>, EngineError> {
     let made_with = match std::fs::read_to_string(data.join(MADE_WITH)) {
         Ok(made_with) => made_with,
-        // MariaDB starts with either setting for the case of table names.
+        // Only MySQL's data records its `lower_case_table_names`. MariaDB needs no record, since it starts with either value.
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(parameters),
         Err(e) => return Err(EngineError::io("read the case setting of table names")(e)),
     };

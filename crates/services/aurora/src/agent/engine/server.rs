@@ -26,11 +26,11 @@ use crate::decide::checkpoint::Backlog;
 /// The running engine of a member.
 pub(in crate::agent) struct Engine {
     pub(in crate::agent) server: Server,
-    /// The role that the engine was started in.
+    /// The role (writer, reader or replica cluster's writer) in which the engine was started.
     pub(in crate::agent) part: Part,
     /// Whether the writer's engine was made read-only while running, and must restart before it replicates from a new primary.
     pub(in crate::agent) is_demoted: bool,
-    /// Digest of the parameters that the engine was last given.
+    /// The digest of the parameter values that were last applied to the engine.
     pub(in crate::agent) digest: String,
     /// The list of cluster members that the engine was last given.
     pub(in crate::agent) members: String,
@@ -75,7 +75,7 @@ pub(in crate::agent) trait SharingServer: Send + Sync {
     /// Waits until a reader has replayed all that the writer has logged by now.
     async fn catch_up(&self, writer: &Upstream) -> Result<(), EngineError>;
 
-    /// Stops replication and terminates user sessions.
+    /// Stops this reader's replication from the writer, and terminates its user sessions.
     async fn stop_following(&self) -> Result<(), EngineError>;
 
     /// Replays all WAL in the reader's files, and pauses before accepting writes.
@@ -123,7 +123,7 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Updates the SQL roles after a major version upgrade.
     async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 
-    /// Brings the accounts and functions that an earlier version of Quorate made up to date.
+    /// Updates the SQL accounts and functions that an earlier release of Quorate created in the database.
     async fn keep_up(&self, master_user: &str) -> Result<(), EngineError>;
 
     /// Applies changed parameters to the server.
@@ -134,19 +134,20 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
         wanted: MemberParameters,
     ) -> Result<(), StepError>;
 
-    /// Passes the readers' lag to the server, unless the engine tracks that itself.
+    /// Tells the server the replica lag of the cluster's readers, unless the engine tracks that itself.
     async fn keep_lags(&self, member: &Member, assignment: &Assignment) -> Result<(), EngineError>;
 
     /// Has a reader end the sessions that hold up its replay, unless it does so by itself.
     async fn end_blockers(&self) -> Result<(), EngineError>;
 
-    /// Sets the writer to replicate from. True if the source changed.
+    /// Makes this server replicate from the writer at this address. Returns true if that changed its replication source.
     async fn keep_source(&self, member: &Member, writer: SocketAddr) -> Result<bool, StepError>;
 
     /// The server's replication status.
     async fn following(&self) -> Result<Following, EngineError>;
 
-    /// Whether replay is blocked because the writer has a higher limit than this server. A restart raises the limit to match.
+    /// Whether this server cannot replay the writer's log because a limit such as `max_connections` is higher on the writer.
+    /// Restarting the server raises its limit to match.
     async fn is_outgrown(
         &self,
         member: &Member,
@@ -159,7 +160,7 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Whether a user is connected.
     async fn has_clients(&self) -> Result<bool, EngineError>;
 
-    /// Has the writer of a replica cluster apply all that it has received, and take writes.
+    /// Promotes the writer of a replica cluster: it applies all log that it has received from its source, and then accepts writes.
     async fn promote_replica(&self) -> Result<(), EngineError>;
 
     /// Makes a writer stop accepting writes. Returns false if only a restart can do that.
@@ -209,9 +210,10 @@ pub(in crate::agent) struct Launch {
 pub(in crate::agent) enum Part {
     /// The engine is the writer, and accepts writes.
     Writes,
-    /// The engine replicates another cluster's writer, if one is known, into its own volume, and rejects client writes.
+    /// The engine is the writer of a replica cluster, and rejects clients' writes. It replicates into its own volume from the
+    /// source cluster's writer at this address, if that is known.
     Replicates(Option<SocketAddr>),
-    /// The engine is a reader. It replicates from the writer, if that one's address is known.
+    /// The engine is a reader of its cluster. It replicates from the writer at this address, if that is known.
     Reads(Option<SocketAddr>),
 }
 

@@ -15,9 +15,9 @@ use crate::agent::transfer::rebuild::PageTarget;
 /// The point at which a restore stops applying archived log.
 #[derive(Debug, Clone, Copy)]
 enum Until {
-    /// The last timestamp entry at or before this time.
+    /// The restore stops at the archived log's last timestamp entry at or before this time.
     Time(UnixMillis),
-    /// This consistency point, which may lie between two timestamp entries.
+    /// The restore stops at the consistency point with this LSN, which may lie between two of the log's timestamp entries.
     Lsn(Lsn),
 }
 
@@ -64,7 +64,7 @@ impl<'a> LogToApply<'a> {
         self.runs.iter().map(|run| run.files).sum()
     }
 
-    /// The names of the files, in order, and their numbers.
+    /// The archive names of the log files that the restore applies, in order. Each comes with its sequence number in its folder.
     pub(super) fn names(&self) -> impl Iterator<Item = (String, u64)> {
         let of_run = |run: &'a LogRun| (0..run.files).map(|number| (run.file(number), number));
         self.runs.iter().flat_map(of_run)
@@ -99,7 +99,7 @@ impl Applying {
         }
     }
 
-    /// Whether the restore target has been reached.
+    /// Whether applying the archived log has reached the restore's target.
     pub(super) fn is_over(&self) -> bool {
         self.is_over
     }
@@ -125,7 +125,7 @@ impl Applying {
         Ok((target, self))
     }
 
-    /// Scans a whole file, and returns how far it must be applied.
+    /// Validates a whole archived log file, and returns the LSN up to which the restore must apply it, if any.
     fn inspect(&mut self, file: &ScratchFile, number: u64) -> Result<Option<Lsn>, TransferError> {
         let mut log = RedoReader::new(file.reader())?;
         let header = log.header();
@@ -159,7 +159,7 @@ impl Applying {
         Ok(wanted)
     }
 
-    /// Fails if the log ended before both the restore target and its expected end.
+    /// Fails if the archived log ended before the restore's target, and before the LSN at which it was expected to end.
     pub(super) fn check(&self) -> Result<(), TransferError> {
         let read = self.read.unwrap_or(self.end);
         if self.is_over || read == self.end {

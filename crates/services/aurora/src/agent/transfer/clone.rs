@@ -31,7 +31,7 @@ const OTHERS_WITHIN: Duration = Duration::from_secs(5);
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
 impl Filling<'_> {
-    /// Whether this attempt at a restore may make a copy-on-write clone, instead of a full copy.
+    /// Whether this attempt to restore a cluster may clone the source volume copy-on-write, instead of copying all its pages.
     pub(super) fn may_fork(
         &self,
         source: &VolumeId,
@@ -83,8 +83,8 @@ impl Filling<'_> {
         self.wait_forked().await
     }
 
-    /// Places the clone's segments on the same nodes as the source's. The clone's first writer gets a higher epoch than all of
-    /// the source's writers.
+    /// Records in the catalog that a cloned volume's segments are on the same nodes as those of its source volume. The clone's
+    /// first writer gets a higher epoch than all of the source's writers.
     async fn place_forks(
         &self,
         source: &VolumeId,
@@ -97,7 +97,7 @@ impl Filling<'_> {
             let volume = catalog.read::<Volume>(&self.volume.0).await?;
             let volume = volume.ok_or(TransferError::Overruled)?;
             let origin = volume.record.origin.as_ref();
-            // An earlier write succeeded, although its reply was lost.
+            // The placement is already recorded: an earlier catalog transaction succeeded, although its reply was lost.
             if origin.is_some_and(|origin| origin.view == id) {
                 return Ok(());
             }

@@ -1,4 +1,4 @@
-//! Why a copy failed.
+//! The errors of copying an Aurora volume for a snapshot, a restore or log archiving.
 
 use quorate_archive::ArchiveError;
 use quorate_control::CatalogError;

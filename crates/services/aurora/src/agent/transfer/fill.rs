@@ -18,10 +18,10 @@ use crate::agent::transfer::patience::patiently;
 use crate::agent::transfer::progress::Subject;
 use crate::agent::transfer::rebuild::{Rebuild, blocking};
 
-/// The number of page batches copied between two progress reports.
+/// The number of page batches that a volume restore copies between two progress reports.
 const NOTE_EVERY: u32 = 32;
 
-/// A restore in progress.
+/// One running attempt to restore an Aurora cluster's volume.
 pub(super) struct Filling<'a> {
     pub(super) host: &'a Arc<AuroraHost>,
     pub(super) subject: &'a Subject,
@@ -102,7 +102,7 @@ impl AuroraHost {
             );
             let txn = records::change(&stored, &next).put(&event_id, &event);
             match self.base.catalog.commit(txn).await {
-                // A concurrent change of a member or tag won; retry.
+                // The cluster's record was changed concurrently, for example one of its DB instances or tags. Retry.
                 Err(CatalogError::Conflict { .. }) => {}
                 other => return Ok(other.map(|_| ())?),
             }

@@ -15,7 +15,7 @@ const VERSION: u32 = 1;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Manifest {
-    /// The cluster's identifier.
+    /// The identifier of the Aurora cluster that the snapshot was taken from.
     pub(super) cluster: String,
     pub(super) cluster_resource_id: String,
     pub(super) engine_version: String,
@@ -28,11 +28,11 @@ pub(super) struct Manifest {
     pub(super) pages_per_group: u64,
     /// The number of the volume's protection groups.
     pub(super) groups: u32,
-    /// The files of pages. A page in a later one replaces that in an earlier one.
+    /// The archive files that hold the snapshot's pages. A page in a later file replaces the same page in an earlier one.
     pub(super) parts: Vec<ManifestPart>,
 }
 
-/// One file of pages.
+/// One archive file that holds pages of a cluster snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ManifestPart {
@@ -56,7 +56,8 @@ struct Head {
     version: u32,
 }
 
-/// The names of the objects that a manifest lists, or why it cannot be read.
+/// Parses a cluster snapshot's manifest, and returns the names of the archive objects that it lists. The error says why it cannot
+/// be parsed.
 pub(crate) fn parts_of(manifest: &[u8]) -> Result<Vec<String>, String> {
     let manifest = Manifest::decode(manifest).map_err(|error| error.to_string())?;
     Ok(manifest
@@ -103,7 +104,7 @@ impl Manifest {
         Ok(written.snapshot)
     }
 
-    /// Bytes of all files of pages.
+    /// The total size of the snapshot's page files in the archive, in bytes.
     pub(super) fn size_bytes(&self) -> u64 {
         self.parts.iter().map(|part| part.info.size_bytes).sum()
     }

@@ -1,7 +1,8 @@
-//! Copies volumes: into the archive for snapshots, from there or from another volume for restores, and their logs all the time.
+//! Copies Aurora volumes. A snapshot copies one into the archive, and a restore fills one from the archive or from another volume.
+//! Each volume's log is archived continuously.
 //!
 //! Invariants
-//! - An agent process claims a copy attempt in the catalog before it touches anything; no other process continues that attempt.
+//! - An agent process claims a copy attempt in the catalog before it touches anything. No other process continues that attempt.
 //! - A copy takes effect with one final transaction, which a superseded attempt cannot commit.
 
 mod apply;

@@ -12,7 +12,7 @@ use crate::agent::transfer::patience::patiently;
 /// The snapshot or restore for which a volume's pages are being copied.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Subject {
-    /// A snapshot, by its identifier and its resource id.
+    /// A DB cluster snapshot that is being taken, by its identifier and its resource id.
     Snapshot(String, String),
     /// A cluster that is restored, by its resource id.
     Restore(String),
@@ -55,7 +55,8 @@ impl AuroraHost {
         .await
     }
 
-    /// Reads the snapshot's record. None if its identifier now belongs to another snapshot.
+    /// Reads a DB cluster snapshot's record. None if it is gone, or if its identifier belongs to a snapshot with another resource
+    /// id.
     pub(super) async fn read_snapshot(
         &self,
         id: &str,

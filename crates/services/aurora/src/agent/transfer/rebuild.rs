@@ -18,7 +18,7 @@ use crate::agent::transfer::manifest::Manifest;
 
 /// Receives rebuilt pages. All calls block.
 pub(in crate::agent) trait PageTarget: Send + 'static {
-    /// Bytes of a page.
+    /// The page size of the target that receives the rebuilt pages, in bytes.
     fn page_bytes(&self) -> usize;
 
     /// Stores a whole page.
@@ -42,10 +42,10 @@ impl PageTarget for PageSink {
     }
 }
 
-/// A snapshot whose list of objects has been read.
+/// Rebuilds a volume's pages from a cluster snapshot, whose manifest it has already read.
 pub(in crate::agent) struct Rebuild<'a> {
     archive: &'a Archive,
-    /// The folder for the archive object that is being read.
+    /// The local scratch folder for the archive object that is being read.
     place: &'a Path,
     manifest: Manifest,
 }
@@ -65,7 +65,7 @@ impl<'a> Rebuild<'a> {
         })
     }
 
-    /// The snapshot's protection groups.
+    /// The number of protection groups in the snapshot's volume.
     pub(super) fn groups(&self) -> u32 {
         self.manifest.groups
     }
@@ -112,7 +112,7 @@ impl<'a> Rebuild<'a> {
     }
 }
 
-/// Writes a file's pages to the target, given their expected count.
+/// Writes the pages in one of a snapshot's page files to `target`. `pages` is the number of pages that the file should have.
 fn put_part<T: PageTarget>(
     mut target: T,
     file: &ScratchFile,
@@ -135,7 +135,7 @@ fn put_part<T: PageTarget>(
     Ok(target)
 }
 
-/// Runs work on pages on a thread that may block.
+/// Runs blocking work on a volume's pages, such as copying them, on tokio's blocking thread pool.
 pub(in crate::agent) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, TransferError> + Send + 'static,
 ) -> Result<T, TransferError> {

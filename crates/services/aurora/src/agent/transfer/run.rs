@@ -18,7 +18,7 @@ use crate::agent::transfer::progress::Subject;
 /// The longest interval between polls of the catalog.
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
-/// The inputs of an attempt at a snapshot or a restore.
+/// The catalog record that an Aurora snapshot or restore works from: the snapshot to take, or the cluster to restore.
 #[derive(Debug, Clone)]
 enum Work {
     Snapshot(Box<Stored<ClusterSnapshot>>),

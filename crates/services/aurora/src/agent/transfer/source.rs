@@ -44,8 +44,8 @@ impl AuroraHost {
         layout.ok_or(TransferError::Late("the volume is not placed"))
     }
 
-    /// Opens a read snapshot (view) of the volume with all acknowledged writes. Given an epoch, first opens the volume at it:
-    /// without a writer, segments may not know the complete LSN.
+    /// Opens a read snapshot (view) of an Aurora volume that has all acknowledged writes. If `epoch` is given, the volume is first
+    /// opened for writing at it. Without a writer, segments may not know up to which LSN the log is complete.
     pub(in crate::agent) async fn open_view(
         self: &Arc<Self>,
         volume: &VolumeId,
@@ -149,7 +149,7 @@ impl AuroraHost {
         AbortOnDrop(task.abort_handle())
     }
 
-    /// Waits until a volume has so many protection groups.
+    /// Asks the controller to grow a volume to this number of protection groups, and waits until it has them.
     pub(super) async fn want_groups(
         &self,
         volume: &VolumeId,

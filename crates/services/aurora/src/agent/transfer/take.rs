@@ -152,7 +152,7 @@ impl AuroraHost {
             );
             let txn = Txn::new().replace(&stored, &next).put(&event_id, &event);
             match self.base.catalog.commit(txn).await {
-                // A concurrent tag change won; retry.
+                // The snapshot's record changed concurrently, as when its tags are edited. Retry.
                 Err(CatalogError::Conflict { .. }) => {}
                 other => return Ok(other.map(|_| ())?),
             }
@@ -160,7 +160,8 @@ impl AuroraHost {
     }
 }
 
-/// Reads all pages into files. Blocks; ends early when nobody takes the files any more.
+/// Copies all of a volume snapshot's pages into local files, and sends each file to `sender` for upload. It blocks, and ends early
+/// if the receiver is gone.
 fn read_parts(
     mut source: PageSource,
     page_bytes: u32,

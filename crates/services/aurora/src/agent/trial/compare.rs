@@ -17,9 +17,9 @@ use crate::agent::trial::scratch::Scratch;
 use crate::agent::trial::share::{Share, checksum, decide_first_page};
 use crate::decide::trial::{Compared, TrialLog, TrialOutcome, decide_log};
 
-/// How long the log may take to reach the archive, beyond `aurora_backup_every_ms`.
+/// How long a trial restore waits for the volume's log to reach the archive, in addition to `aurora_backup_every_ms`.
 const ARCHIVED_WITHIN: Duration = Duration::from_secs(600);
-/// The polling interval for the archiver's progress.
+/// How often a trial restore polls the log archiver's progress.
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// A trial restore that the catalog assigns to this node.

@@ -206,7 +206,7 @@ async fn automated_backups_go_when_their_cluster_is_gone() {
     assert_eq!(backup.record.going.len(), 2);
     let bases = region.bases();
     assert_eq!(bases[0].record.status, SnapshotStatus::Deleting);
-    // Remove the base snapshot, as the archive's garbage collection would.
+    // Remove the base snapshot's catalog record, as the archive's garbage collection would.
     let txn = Txn::new().remove(&bases[0]);
     region.catalog.commit(txn).await.unwrap();
     region.change_backup(|backup| backup.going.clear()).await;

@@ -96,7 +96,7 @@ async fn a_new_writer_that_dies_too_is_replaced_at_yet_another_epoch() {
     let mut region = Region::running(3).await;
     region.lose("a-1", 0);
     region.decide().await;
-    // Bring a-1 back before losing b-1: with both down, only three segments would be left, too few to open the volume.
+    // Bring node a-1 back before losing b-1. With both down, only three segments would be left, too few to open the volume.
     region.away.clear();
     region.lose("b-1", 0);
     region.settle().await;
@@ -179,7 +179,7 @@ async fn with_three_segments_readers_serve_and_nobody_is_promoted_before_the_fou
     assert_eq!(targets(&region, "rds-cluster-ro:c"), [address(2)]);
     assert_eq!(targets(&region, "rds:m2"), [address(2)]);
 
-    // The reader's node was down too: the reader serves again without a writer to follow.
+    // Lose the reader's node too. Once it returns, the reader must serve again, although the cluster has no running writer.
     region.lose("b-1", 0);
     region.decide().await;
     assert_eq!(targets(&region, "rds-cluster-ro:c"), []);

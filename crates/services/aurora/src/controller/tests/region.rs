@@ -43,13 +43,13 @@ pub(super) struct Region {
     pub(super) silent: BTreeMap<NodeId, Option<u64>>,
     /// The members whose engine has exited and will not restart at that epoch, each with the epoch.
     pub(super) gave_up: BTreeMap<String, Epoch>,
-    /// Whether members report that they have had no client for long.
+    /// Whether the test's Aurora members report that they have long had no client.
     pub(super) is_idle: bool,
     /// The fault that every member's agent reports.
     pub(super) detail: Option<String>,
     /// The copy numbers of protection group 0's replacement segments that have not caught up yet.
     pub(super) filling: BTreeSet<u32>,
-    /// Whether clusters are backed up.
+    /// Whether the test region makes automated backups of its Aurora clusters.
     pub(super) backs_up: bool,
     /// Time between two trial restores; 0: there are none.
     pub(super) trial_every_ms: u64,
@@ -292,7 +292,7 @@ impl Region {
             .or_else(|| volume.as_ref().and_then(|v| plan_volume(&world, v)))
     }
 
-    /// Makes every change that is due to backups of clusters that are gone.
+    /// Commits the controller's changes to the backups of deleted clusters, until none is due.
     pub(super) async fn decide_removals(&self) {
         loop {
             let sessions = Sessions {
@@ -339,7 +339,8 @@ impl Region {
         done
     }
 
-    /// Runs the controller and the fake agents in turn until no change is due.
+    /// Runs the controller and the fake agents in turn until no change is due. Returns the descriptions of the controller's
+    /// changes.
     pub(super) async fn settle(&self) -> Vec<String> {
         let mut done = self.decide().await;
         while self.agents_act().await {

@@ -31,7 +31,7 @@ async fn a_node_with_the_only_place_in_its_zone_is_waited_for() {
 #[tokio::test]
 async fn a_segment_on_a_lost_node_goes_to_the_zones_other_one() {
     let mut region = Region::running(0).await;
-    // Both nodes of zone a already hold a segment, so the zone has no free node.
+    // Both nodes of zone a already hold a segment. So the segment of the lost node a-2 must be replaced on a-1, beside the other.
     region.lose("a-2", 2 * REPLACE_AFTER_MS);
     region.filling.insert(6);
     region.decide().await;
@@ -45,7 +45,7 @@ async fn a_replacement_is_finished_when_it_is_filled() {
     let mut region = Region::running(0).await;
     let stored = region.volume().await;
     let mut record = stored.record.clone();
-    // Put both of the zone's segments on a-1, as if they were placed while a-2 was down.
+    // Put both segments of zone a on node a-1, as if they were placed while a-2 was down.
     for place in &mut record.groups[0].sets[0] {
         if place.node == node("a-2") {
             place.node = node("a-1");
@@ -64,7 +64,7 @@ async fn a_replacement_is_finished_when_it_is_filled() {
     region.filling.clear();
     region.decide().await;
     let group = region.volume().await.record.groups[0].clone();
-    // The node's other segment has been replaced too.
+    // The second segment on the lost node a-1 must have been replaced too.
     assert_eq!((group.sets.len(), group.epoch), (1, MembershipEpoch(5)));
     assert!(
         group
@@ -74,7 +74,7 @@ async fn a_replacement_is_finished_when_it_is_filled() {
     );
 }
 
-/// Grows the volume to one protection group fewer than `groups`, and lets the controller add the last one.
+/// Gives the volume `groups - 1` protection groups, and then lets the controller add the last one.
 async fn grow_to(region: &Region, groups: u32, volume_format: u32) -> Option<GroupIndex> {
     let stored = region.volume().await;
     let mut record = stored.record.clone();

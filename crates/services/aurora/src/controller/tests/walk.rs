@@ -46,7 +46,7 @@ fn act() -> impl Strategy<Value = Act> {
     ]
 }
 
-/// The state of one random test run: a region, and its history so far.
+/// The state of one randomized test of the Aurora controller: a simulated region, and its history so far.
 struct Walk {
     region: Region,
     /// The member and node that mounted the volume at each epoch.
@@ -64,7 +64,8 @@ impl Walk {
             Act::Agent(n) => self.agent(MEMBERS[*n]).await,
             Act::Lose(n) => {
                 self.region.lose(NODES[*n], 0);
-                // A lost node's lease expires, which stops its engine. A writer never remounts at the same epoch, so it gives up.
+                // A lost node's lease expires, which stops its engine. A writer never remounts the volume at the same epoch, so it
+                // reports that it has given up that epoch.
                 let lost = node(NODES[*n]);
                 let writer = cluster.writer_member().and_then(|m| m.node.as_ref());
                 if writer == Some(&lost) {
@@ -163,7 +164,7 @@ impl Walk {
         }
     }
 
-    /// Brings all nodes back, and checks that every member that should run eventually does.
+    /// Ends a randomized test: brings all nodes back, and checks that every DB instance that should run eventually does.
     async fn end(mut self) {
         self.region.away.clear();
         for _ in 0..ENDINGS_MAX {

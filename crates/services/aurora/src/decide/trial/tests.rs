@@ -213,7 +213,7 @@ fn a_failure_ends_the_chain_and_its_base_is_not_tried_again() {
     assert_eq!(record.open_chain(), None);
     let archiver = record.archiver.as_ref().unwrap();
     assert!(archiver.is_open() && archiver.number == 2 && archiver.run.is_none());
-    // On an idle volume, the next chain of archived log begins at the damaged base snapshot's LSN.
+    // The volume was idle, so its next chain of archived log begins at the LSN of the base snapshot that failed the trial restore.
     record.chains.push(chain(150, 160));
     assert_eq!(at(&record, 9 * DAY_MS), TrialDecision::Wait);
     assert!(is_trusted(&record, &base("newer", 150, 21)));

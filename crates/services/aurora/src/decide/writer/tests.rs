@@ -7,7 +7,7 @@ use quorate_volume::protocol::GroupIndex;
 
 use super::*;
 
-/// Decides with the nodes of these zones alive.
+/// Runs `decide_writer` with only some nodes alive. Each character of `alive` is the zone letter of a live node.
 fn decide(cluster: &Cluster, alive: &str, writer_gave_up: bool) -> WriterDecision {
     let alive = alive.chars().map(fixture::node).collect();
     decide_writer(&WriterFacts {

@@ -1,4 +1,5 @@
-//! The delivery of actions as `docs/reference/cloudwatch.md` promises it, and the released form of alarms' records.
+//! Tests that alarm actions are delivered as `docs/reference/cloudwatch.md` promises, and that alarm records stored by released
+//! versions stay readable.
 
 use std::sync::Mutex;
 
@@ -47,7 +48,7 @@ fn notice(message: &str) -> Notice {
     )
 }
 
-/// A region without nodes, whose alarm `busy` is OK.
+/// A test region without nodes, with one CloudWatch alarm named `busy` in the state `OK`.
 async fn region() -> (WatchRegion, Arc<Webhook>) {
     let map = RegionMap {
         region: "us-east-1".parse().unwrap(),

@@ -25,11 +25,11 @@ pub(crate) enum Json<'a> {
     Integer(i64),
     /// Any other number.
     Decimal(f64),
-    /// A text.
+    /// A JSON string.
     Text(Cow<'a, str>),
-    /// A list.
+    /// A JSON array.
     List(Vec<Json<'a>>),
-    /// Fields in the order of the body. A name that comes twice is kept twice; readers take the last.
+    /// A JSON object's fields, in the order of the request body. A repeated name is kept twice, and lookups take the last.
     Map(Vec<Member<'a>>),
 }
 
@@ -170,7 +170,7 @@ impl<'de> Visitor<'de> for Seed<'_> {
     }
 }
 
-/// Parses a field's name.
+/// A serde seed that parses the name of a JSON object's field.
 struct Name;
 
 impl<'de> DeserializeSeed<'de> for Name {

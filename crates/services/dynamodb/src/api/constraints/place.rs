@@ -1,4 +1,4 @@
-//! Where in a request a value is, as AWS's messages write it: `keySchema.1.member.attributeName`.
+//! The path of a value in a DynamoDB request, as AWS's error messages write it: `keySchema.1.member.attributeName`.
 
 use std::fmt;
 

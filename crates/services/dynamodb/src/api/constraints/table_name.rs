@@ -7,7 +7,7 @@ use crate::api::constraints::violations::Violations;
 use crate::api::context::Context;
 use crate::api::error::ApiError;
 
-/// The longest text that can be a name or an ARN.
+/// The maximum length of a request's `TableName`, which may be a table's name or its ARN.
 const TEXT_LENGTH_MAX: usize = 1024;
 const NAME_LENGTH_MIN: usize = 3;
 const NAME_LENGTH_MAX: usize = 255;

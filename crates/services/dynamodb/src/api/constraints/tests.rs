@@ -11,7 +11,7 @@ fn message<T: std::fmt::Debug>(result: Result<T, ApiError>) -> String {
     error.message
 }
 
-/// Reads the field `m` of a body.
+/// Wraps `json` as the field `m` of a request body, and calls `read` on that body's fields.
 fn read<T>(
     json: &str,
     read: impl FnOnce(&Fields<'_>) -> Result<T, ApiError>,

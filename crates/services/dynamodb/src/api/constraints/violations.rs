@@ -8,12 +8,12 @@ use crate::api::error::ApiError;
 /// AWS reports at most ten violations.
 const REPORTED_MAX: usize = 10;
 
-/// Collects constraint violations.
+/// Collects the ways in which a DynamoDB request violates the constraints of AWS's API model.
 ///
-/// AWS has two layers of validation, each with its own messages. For operations on single items, Query and Scan the newer one
-/// checks lengths and ranges first: it names the parameter as the model spells it, omits the value, and reports no other
-/// violations. A request that lacks a required parameter only sees the older one. Source: captures of October and November 2026
-/// from all regions in github.com/paritysuite/dynamodb-conformance.
+/// AWS has two request validators, each with its own messages. For single-item operations, `Query` and `Scan`, the newer one checks
+/// lengths and ranges first. It names the parameter as the model spells it, omits the value, and reports no other violations. A
+/// request that lacks a required parameter is reported only by the older one. Source: captures of October and November 2026 from
+/// all regions in github.com/paritysuite/dynamodb-conformance.
 #[derive(Debug, Default)]
 pub(crate) struct Violations {
     found: Vec<Violation>,
@@ -52,7 +52,7 @@ impl Violations {
         }
     }
 
-    /// The text must have a length from `min` to `max`, in characters.
+    /// Records a violation unless the string parameter has `min` to `max` characters.
     pub(crate) fn length(&mut self, at: &Place<'_>, text: &str, min: usize, max: usize) {
         let length = text.chars().count();
         self.size(at, length, min, max, || text.to_owned());
@@ -72,7 +72,8 @@ impl Violations {
         }
     }
 
-    /// The collection must have a size from `min` to `max`. AWS's newer validation layer reports its full path.
+    /// Records a violation unless the collection's size is from `min` to `max`. The message has the collection's full path, as in
+    /// AWS's newer request validator.
     pub(crate) fn inner_size(&mut self, at: &Place<'_>, size: usize, min: usize, max: usize) {
         if let Some(constraint) = size_constraint(size, min, max) {
             let name = at.as_modelled();
@@ -81,7 +82,7 @@ impl Violations {
         }
     }
 
-    /// The text must be a name: letters, digits, `_`, `.` and `-`, at least one of them.
+    /// Records a violation unless the string parameter is a valid name: one or more letters, digits, `_`, `.` and `-`.
     pub(crate) fn name(&mut self, at: &Place<'_>, text: &str) {
         let fits = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'.' | b'-');
         if text.is_empty() || !text.bytes().all(fits) {
@@ -93,7 +94,7 @@ impl Violations {
         }
     }
 
-    /// The text must be one of these, which are in the order in which AWS lists them.
+    /// Records a violation unless the string parameter is one of `set`. The message lists `set`, so it must be in AWS's order.
     pub(crate) fn one_of(&mut self, at: &Place<'_>, text: &str, set: &[&str]) {
         if !set.contains(&text) {
             let set = set.join(", ");
@@ -105,7 +106,7 @@ impl Violations {
         }
     }
 
-    /// The number must not be below `min`.
+    /// Records a violation if the numeric parameter is below `min`.
     pub(crate) fn at_least(&mut self, at: &Place<'_>, value: i64, min: i64) {
         if value < min {
             let constraint = format!("Member must have value greater than or equal to {min}");
@@ -113,7 +114,7 @@ impl Violations {
         }
     }
 
-    /// The number must not be above `max`.
+    /// Records a violation if the numeric parameter is above `max`.
     pub(crate) fn at_most(&mut self, at: &Place<'_>, value: i64, max: i64) {
         if value > max {
             let constraint = format!("Member must have value less than or equal to {max}");

@@ -34,7 +34,7 @@ const WRITE_WEIGHT: u64 = 3;
 #[derive(Default)]
 pub(crate) struct Admitted {
     held: Vec<(Key, u64)>,
-    /// The table or index whose metrics count this read, even if it has no throughput limit.
+    /// The table or index whose CloudWatch metrics count this read. It is set even if that has no throughput limit.
     read_of: Option<Of>,
     contributors: Vec<Contributor>,
 }
@@ -365,7 +365,8 @@ fn refusal(billing: Billing, index: IndexNumber) -> ApiError {
 fn may_change(record: &TableRecord, index: &GlobalIndex, op: &WriteOp) -> bool {
     let keyed = |name: &str| index.keys.iter().any(|key| key.name == name);
     match op {
-        // A heuristic: the replaced item may be in the sparse index although the new one is not, but usually neither is.
+        // Assume that a put changes the GSI only if the new item has the GSI's key. This is a heuristic: the replaced item may be
+        // in a sparse index although the new one is not, but usually neither is.
         WriteOp::Put { item, .. } | WriteOp::Restore { item } => {
             index.keys.iter().all(|key| item.contains_key(&key.name))
         }

@@ -22,7 +22,7 @@ use crate::messages::{Answer, Freshness, Op};
 use crate::model::IndexNumber;
 use crate::routing::{Position, RouteError, TableRoute};
 
-/// The most keys in one request.
+/// The most keys in one `BatchGetItem` request.
 const KEYS_MAX: usize = 100;
 
 /// The validated part of a `BatchGetItem` request that concerns one table.

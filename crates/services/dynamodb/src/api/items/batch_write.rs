@@ -29,9 +29,9 @@ struct One {
     write: WriteOp,
 }
 
-/// One table of the batch.
+/// The state of a `BatchWriteItem` request for one of its tables.
 struct Part {
-    /// The table's name or ARN, exactly as in the request.
+    /// The table's name or ARN, spelled exactly as in the `BatchWriteItem` request.
     name: String,
     route: std::sync::Arc<crate::routing::TableRoute>,
     consumed: Consumed,

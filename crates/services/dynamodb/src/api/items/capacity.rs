@@ -61,14 +61,14 @@ impl Units {
         }
     }
 
-    /// The sum.
+    /// The sum of two amounts of capacity units.
     pub(crate) fn plus(self, other: Units) -> Units {
         Units {
             halves: self.halves + other.halves,
         }
     }
 
-    /// The capacity in thousandths of a unit.
+    /// This amount in thousandths of a capacity unit.
     pub(crate) fn millis(self) -> u64 {
         self.halves * 500
     }
@@ -99,7 +99,7 @@ pub(crate) struct Consumed {
 }
 
 impl Consumed {
-    /// The cost of the table alone.
+    /// The consumed capacity of an operation that used these units on the table, and none on its indexes.
     pub(crate) fn of_table(units: Units) -> Consumed {
         Consumed {
             table: units,
@@ -130,7 +130,7 @@ impl Consumed {
         twice
     }
 
-    /// All units together.
+    /// The total consumed capacity units: those of the table, of its indexes, and of refused statements.
     pub(crate) fn total(&self) -> Units {
         self.local
             .values()
@@ -138,7 +138,8 @@ impl Consumed {
             .fold(self.table.plus(self.refused), |sum, units| sum.plus(*units))
     }
 
-    /// The response field `ConsumedCapacity`; `side` is named by transactions only.
+    /// Builds the response field `ConsumedCapacity`. Only transactions pass `side`, which adds `ReadCapacityUnits` or
+    /// `WriteCapacityUnits`.
     pub(crate) fn json(&self, table: &str, report: Report, side: Option<Side>) -> Option<Value> {
         if report == Report::None {
             return None;

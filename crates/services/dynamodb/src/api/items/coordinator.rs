@@ -33,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// One action of a transaction.
 #[derive(Debug, Clone)]
 pub(crate) struct Action {
-    /// The table and hash position of the action's item.
+    /// The table and key hash of the item that this transaction action touches. They determine its partition.
     pub(crate) position: Position,
     /// The operation on the item.
     pub(crate) write: WriteOp,
@@ -269,7 +269,7 @@ async fn joined<T: 'static>(mut under_way: JoinSet<T>) -> Vec<T> {
     done
 }
 
-/// `TransactionCanceledException`.
+/// Builds the `TransactionCanceledException` that gives each action's cancellation reason.
 fn cancelled(actions: &[Action], reasons: Vec<Option<NotWritten>>) -> ApiError {
     let show = actions.iter().map(|action| action.show_old);
     cancelled_because(

@@ -66,7 +66,7 @@ fn add(value: &Json<'_>, digest: &mut Sha256) {
     }
 }
 
-/// The elements of a set, in order.
+/// The sorted elements of a DynamoDB set (`SS`, `NS` or `BS`). None if the JSON field `name` is not such a set.
 fn set<'j>(name: &str, value: &'j Json<'_>) -> Option<Vec<&'j str>> {
     let Json::List(list) = value else { return None };
     if !SETS.contains(&name) {

@@ -1,4 +1,4 @@
-//! The JSON request bodies of item operations, before validation.
+//! The JSON request bodies of DynamoDB's item operations, as they are deserialized before validation.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ pub(crate) type Names = Option<BTreeMap<String, String>>;
 /// `SerializationException` if it does not have the operation's shape; `ValidationException` for an invalid value or an unknown
 /// parameter.
 pub(crate) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
-    // serde would accept a JSON array as a struct's fields in order.
+    // Require a JSON object. serde would also accept an array, and take its elements for the struct's fields in order.
     if body.iter().find(|b| !b.is_ascii_whitespace()) != Some(&b'{') {
         return Err(ApiError::serialization(""));
     }
@@ -110,7 +110,7 @@ pub(crate) struct WriteInput {
     pub(crate) table_name: Option<String>,
     /// `PutItem` only.
     pub(crate) item: Option<WireItem>,
-    /// `DeleteItem` and `UpdateItem`.
+    /// The item's key, for `DeleteItem` and `UpdateItem`.
     pub(crate) key: Option<WireItem>,
     pub(crate) attribute_updates: Option<BTreeMap<String, AttributeUpdateInput>>,
     pub(crate) expected: Option<BTreeMap<String, ExpectedInput>>,

@@ -1,4 +1,4 @@
-//! Numbers of requests that AWS's model calls integers.
+//! Deserializes the DynamoDB request parameters that AWS's API model types as integers.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Operations on items: parsed and validated here, carried out by the partitions.
+//! DynamoDB's API operations on items. They are parsed and validated here, and executed by the partitions.
 
 pub(crate) mod admission;
 pub(crate) mod answer;
@@ -29,7 +29,7 @@ use bytes::Bytes;
 use crate::api::context::Context;
 use crate::api::error::ApiError;
 
-/// Runs an operation on items; `None` when the name is none of them.
+/// Runs the DynamoDB item operation with this name, such as `GetItem`. `None` if the name is not that of an item operation.
 pub(crate) async fn dispatch(
     operation: &str,
     context: &Context<'_>,

@@ -17,14 +17,14 @@ use crate::messages::{Answer, Freshness, Op};
 use crate::model::HashRange;
 use crate::routing::{Position, RouteError};
 
-/// The most bytes that one page reads.
+/// The maximum bytes that one page of a `Query` or `Scan` reads.
 pub(crate) const PAGE_BYTES_MAX: u64 = 1 << 20;
 /// The longest time that a query or scan waits for a partition split to finish.
 const MOVE_WAIT: Duration = Duration::from_secs(8);
 /// The delay before retrying a partition that has moved.
 const MOVE_PAUSE: Duration = Duration::from_millis(10);
 
-/// The parameters of a query or scan, other than its keys.
+/// Reads one result page of a `Query` or `Scan` from the partitions. Holds the request's parameters other than its keys.
 pub(crate) struct Pages<'a> {
     pub(crate) context: &'a Context<'a>,
     pub(crate) name: &'a str,
@@ -35,7 +35,7 @@ pub(crate) struct Pages<'a> {
     pub(crate) limit: Option<u32>,
 }
 
-/// The result of one page.
+/// One page of a `Query`'s or `Scan`'s results, with its counts.
 #[derive(Debug, Default)]
 pub(crate) struct Searched {
     pub(crate) items: Vec<Item>,
@@ -141,7 +141,7 @@ impl Pages<'_> {
         }
     }
 
-    /// The last hash position of the partition that contains `position`.
+    /// The upper end of the hash range of the partition that owns the hash position `position`.
     fn end_of_partition(&self, position: u64) -> Result<u64, ApiError> {
         let table = self.context.region.calls.table(self.name)?;
         let table = table.ok_or_else(ApiError::no_table)?;

@@ -88,7 +88,7 @@ pub(crate) async fn query(context: &Context<'_>, bytes: &Bytes) -> Result<Vec<u8
     .await?;
     let mut searched = pages.query(condition, forward, start).await?;
     admission::count_returned(context, &table, "Query", searched.count);
-    // A query that matches at most one row accepts no start key, so it must not return a LastEvaluatedKey.
+    // Return no `LastEvaluatedKey` if the query can match at most one row: such a query accepts no `ExclusiveStartKey`.
     searched.last.take_if(|_| source.has_one_row_per_key());
     admitted.settle_read(context, searched.units(strong));
     Ok(answer(

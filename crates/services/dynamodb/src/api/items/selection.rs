@@ -57,7 +57,8 @@ pub(crate) fn selection(
     select_of(select, source, paths)
 }
 
-/// Resolves `Select` for the table or index that is read. An index may not project all of `paths`.
+/// Resolves a query's or scan's `Select` parameter for the table or index that it reads. An index's projection may lack some of the
+/// requested `paths`.
 pub(crate) fn select_of(
     select: Option<&str>,
     source: &Source<'_>,

@@ -31,15 +31,15 @@ pub(crate) enum Rows<'a> {
 #[derive(Debug, Clone)]
 pub(crate) struct Source<'a> {
     pub(crate) rows: Rows<'a>,
-    /// The keys that the rows are sorted by.
+    /// The key schema of the table or index that is read, by which its rows are sorted.
     pub(crate) keys: KeySchema,
-    /// The table's keys.
+    /// The base table's key schema.
     pub(crate) base: KeySchema,
     table: &'a TableRecord,
 }
 
 impl<'a> Source<'a> {
-    /// The table, or its index of that name.
+    /// Looks up the source of a query or scan: the table's index named `index`, or else the table itself.
     pub(crate) fn find(
         record: &'a TableRecord,
         index: Option<&str>,
@@ -102,7 +102,7 @@ impl<'a> Source<'a> {
         self.rows == Rows::Table && self.keys.range.is_empty()
     }
 
-    /// The read's consistency level.
+    /// Converts `ConsistentRead` to a consistency level. A strongly consistent read of a GSI is refused.
     pub(crate) fn freshness(&self, consistent: Option<bool>) -> Result<Freshness, ApiError> {
         let freshness = get::freshness(consistent);
         if freshness == Freshness::Strong && matches!(self.rows, Rows::Global { .. }) {
@@ -192,7 +192,7 @@ impl<'a> Source<'a> {
     }
 }
 
-/// Refuses paths that lead into a key of the table, or of any of its indexes.
+/// Refuses document paths that descend into a key attribute of the table or of any of its indexes, since keys are scalars.
 pub(crate) fn check_paths<'p>(
     table: &TableRecord,
     paths: impl IntoIterator<Item = &'p Path>,

@@ -1,4 +1,4 @@
-//! Which table, and which of its partitions, an operation is about.
+//! Resolves the table that an item operation names, and the partition that its key belongs to.
 
 use std::sync::Arc;
 

@@ -58,7 +58,7 @@ pub(crate) struct Wanted {
     pub(crate) projection: Option<Projection>,
 }
 
-/// One item as it was read.
+/// One item that `TransactGetItems` has read, with its size and version.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Found {
     pub(crate) item: Option<Item>,
@@ -115,8 +115,8 @@ pub(crate) fn check_distinct(wanted: &[Wanted]) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// Plans the reads. Validates in AWS's order: expressions, then tables, then key attributes that are empty; a key that does not
-/// fit its table cancels the transaction.
+/// Plans the reads of a `TransactGetItems` request. It validates in AWS's order: expressions, then tables, then empty key
+/// attributes. A key that does not match its table's schema cancels the transaction.
 fn plan(context: &Context<'_>, items: Vec<TransactGetItemInput>) -> Result<Vec<Wanted>, ApiError> {
     let gets: Vec<GetInput> = items.into_iter().flat_map(|item| item.get).collect();
     let mut requested = Vec::with_capacity(gets.len());

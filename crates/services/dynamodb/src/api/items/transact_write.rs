@@ -33,7 +33,7 @@ use crate::routing::TableRoute;
 
 /// The most actions in one request.
 pub(crate) const ACTIONS_MAX: usize = 100;
-/// The most bytes of items in one request.
+/// The maximum total size of the items in one `TransactWriteItems` request.
 pub(crate) const REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The timeout for creating the ledger, the internal table of transaction decisions.
 const LEDGER_WAIT: Duration = Duration::from_secs(5);
@@ -96,7 +96,7 @@ impl Executed {
         }
     }
 
-    /// Whether the transaction consumed read or write capacity.
+    /// The kind of capacity that the transaction consumed: read units for an idempotent replay, and otherwise write units.
     pub(crate) fn side(&self) -> Side {
         if self.repeated {
             Side::Read

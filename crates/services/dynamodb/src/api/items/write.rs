@@ -1,4 +1,4 @@
-//! `PutItem`, `DeleteItem` and `UpdateItem`.
+//! The handlers of `PutItem`, `DeleteItem` and `UpdateItem`.
 
 use bytes::Bytes;
 use serde::Serialize;

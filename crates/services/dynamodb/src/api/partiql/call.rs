@@ -15,7 +15,7 @@ pub(super) struct Call {
 }
 
 impl Call {
-    /// Sends the call to its partition.
+    /// Sends a PartiQL statement's read or write to the partition that holds its item.
     pub(super) async fn make(self, calls: Arc<PartitionCalls>) -> Result<Answer, RouteError> {
         let to = self.to.into();
         match self.freshness {

@@ -36,7 +36,8 @@ pub(super) struct ExecuteInput {
     pub(super) return_values_on_condition_check_failure: Option<String>,
 }
 
-/// One statement of a batch. Its parameters are read with the statement: an invalid one fails only this statement.
+/// One statement of a `BatchExecuteStatement` request. Its parameter values stay raw JSON here, so that an invalid one fails only
+/// this statement.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(super) struct BatchStatementInput {
@@ -78,7 +79,7 @@ pub(super) fn values(parameters: Option<Vec<WireValue>>) -> Vec<AttributeValue> 
     parameters.map(|WireValue(value)| value).collect()
 }
 
-/// Whether a failed condition returns the stored item.
+/// Whether `ReturnValuesOnConditionCheckFailure` asks for the stored item in the error of a failed condition.
 pub(super) fn shows_old(on_failure: Option<&str>) -> bool {
     on_failure == Some("ALL_OLD")
 }

@@ -41,7 +41,7 @@ pub(crate) fn needs(
         let input: BatchInput = read(body)?;
         input.check()?;
         for one in input.statements.into_iter().flatten() {
-            // The handler answers a malformed statement with its own error, and runs the others.
+            // A malformed statement of a batch needs no permission. The handler returns an error for it alone, and runs the others.
             if let Ok(statement) = batch::parse(&one)? {
                 statements.push((statement, one.return_values_on_condition_check_failure));
             }
@@ -55,7 +55,7 @@ pub(crate) fn needs(
             Statement::Update(_) => ("PartiQLUpdate", None),
             Statement::Delete(_) => ("PartiQLDelete", None),
         };
-        // PartiQL batches and transactions read single items, and never from an index.
+        // Only `ExecuteStatement` can read an index. PartiQL batches and transactions read single items of the table itself.
         let index = index.filter(|_| context.operation == "ExecuteStatement");
         Subject {
             action,

@@ -20,7 +20,7 @@ use crate::api::partiql::write::key_type_mismatch;
 use crate::messages::Freshness;
 use crate::model::{HashRange, TableRecord};
 
-/// A request's options other than the statement.
+/// The request parameters that control how a PartiQL SELECT reads: its consistency, limit and starting position.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Options {
     pub(super) consistent: Option<bool>,
@@ -260,7 +260,8 @@ impl Reading<'_> {
         }
     }
 
-    /// Looks up the items with these keys, and returns a page of those that match the condition `rest`.
+    /// Runs a SELECT as lookups of the items with these keys. Returns one page of those that also match `rest`, the remainder of
+    /// the WHERE clause.
     async fn items(
         &self,
         keys: Vec<Item>,

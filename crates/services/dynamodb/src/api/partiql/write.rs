@@ -15,7 +15,7 @@ use crate::api::partiql::call::Call;
 use crate::messages::{Answer, NotWritten, Op};
 use crate::routing::{Position, RouteError, TableRoute};
 
-/// A write that a statement asks for, checked against its table.
+/// The single-item write that a PartiQL statement requests, validated against its table.
 #[derive(Clone)]
 pub(super) struct Write {
     pub(super) table: Arc<TableRoute>,
@@ -109,14 +109,14 @@ pub(super) const DUPLICATE: &str = "Duplicate primary key exists in table";
 /// The kind of request that contains a write. AWS words key errors differently in a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Within {
-    /// `ExecuteStatement`, or a statement of a batch.
+    /// The PartiQL statement is in an `ExecuteStatement` or `BatchExecuteStatement` request.
     Statement,
-    /// `ExecuteTransaction`.
+    /// The PartiQL statement is in an `ExecuteTransaction` request.
     Transaction,
 }
 
 impl Within {
-    /// The error message for a write that does not specify the full key.
+    /// AWS's error message for a PartiQL write that does not specify the item's full primary key.
     fn unnamed(self) -> &'static str {
         match self {
             Within::Statement => {
@@ -166,7 +166,7 @@ pub(super) fn check_returning(statement: &Statement) -> Result<(), ApiError> {
     }
 }
 
-/// The table of a statement.
+/// Looks up the table that a PartiQL statement names.
 pub(super) fn table(context: &Context<'_>, name: &str) -> Result<Arc<TableRoute>, ApiError> {
     target::table(context, name)
 }
@@ -194,7 +194,7 @@ fn write_op(statement: Statement, names: &[&str], unnamed: &str) -> Result<Write
         }
         Statement::Delete(delete) => {
             let named = one_item(&delete.condition, names, unnamed)?;
-            // The condition does not apply to a missing item: deleting it is a no-op.
+            // The non-key part of the WHERE clause must not fail for a missing item: a PartiQL DELETE of such an item is a no-op.
             let rest = named.rest.or_missing(hash);
             Ok(WriteOp::Delete {
                 key: named.key,

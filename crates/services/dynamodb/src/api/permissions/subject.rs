@@ -25,7 +25,7 @@ const KEY_PARTS: [ConditionKey; 4] = [
     keys::dynamodb::FourthPartitionKeyValues,
 ];
 
-/// One access to a table or an index.
+/// A DynamoDB request's access to one table or index, for which IAM permission is checked.
 pub(crate) struct Subject<'a> {
     pub(crate) action: &'a str,
     /// The table's name or ARN.
@@ -36,7 +36,7 @@ pub(crate) struct Subject<'a> {
 /// The items, attributes and other values that a request names, from which its IAM condition keys are built.
 #[derive(Default)]
 pub(crate) struct Touched {
-    /// Keys or whole items.
+    /// The item keys or whole items that the request contains.
     pub(crate) items: Vec<Item>,
     pub(crate) attributes: BTreeSet<String>,
     /// Further IAM condition keys, with their values.
@@ -135,7 +135,8 @@ impl Subject<'_> {
         })
     }
 
-    /// The permission that this access needs. `describe` runs only if some policy reads condition keys.
+    /// Builds the IAM permission that this access to a table or index needs. `describe` collects the values of condition keys, and
+    /// runs only if some policy reads such keys.
     pub(crate) fn need(
         &self,
         context: &Context<'_>,

@@ -13,7 +13,7 @@ use crate::api::error::ApiError;
 pub(crate) use names::label_of;
 pub(crate) use names::{VIEW_TYPES, iterated_stream, label, stream_arn, view_name, view_of};
 
-/// Runs an operation and returns the answer's body.
+/// Runs a DynamoDB Streams operation, and returns the response's body.
 pub(crate) async fn dispatch(context: &Context<'_>, body: &Bytes) -> Result<Vec<u8>, ApiError> {
     let body = Body::parse(body)?;
     let fields = body.fields();

@@ -1,4 +1,4 @@
-//! `TableDescription`: how a table's record looks to a caller.
+//! Builds the `TableDescription` of API responses from a table's catalog record.
 
 use quorate_base::UnixMillis;
 use quorate_dynamo_lang::ScalarType;

@@ -14,7 +14,7 @@ use crate::model::{Stream, TableRecord, TableStatus, TableTaps};
 const PRECISION: &str = "ApproximateCreationDateTimePrecision";
 const PRECISIONS: [&str; 2] = ["MILLISECOND", "MICROSECOND"];
 
-/// An enabled destination.
+/// A DynamoDB table's enabled Kinesis streaming destination.
 pub struct KinesisFeed {
     /// The resource part of the ARN of the internal stream that supplies the records.
     pub source: String,

@@ -1,4 +1,4 @@
-//! The table that a `ResourceArn` names.
+//! Resolves a request's `ResourceArn` parameter to a DynamoDB table.
 
 use quorate_base::Arn;
 use quorate_control::{Stored, Txn, retry};
@@ -8,11 +8,11 @@ use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
 use crate::model::TableRecord;
 
-/// A `ResourceArn` of a table.
+/// A request's `ResourceArn` parameter that names a DynamoDB table.
 pub(super) struct Resource<'b> {
     /// The whole ARN.
     pub(super) arn: &'b str,
-    /// The table's name.
+    /// The table's name, taken from the ARN.
     pub(super) name: &'b str,
 }
 
@@ -76,7 +76,7 @@ pub(super) fn named_resource<'b>(
     Ok(Resource { arn, name })
 }
 
-/// The table's record, newest committed state.
+/// Reads the latest committed record of the table that a `ResourceArn` names.
 pub(super) async fn read_resource(
     context: &Context<'_>,
     resource: &Resource<'_>,

@@ -75,7 +75,7 @@ fn nodes() -> Vec<NodeId> {
         .collect()
 }
 
-/// A catalog with one table, and the controller's steps on it.
+/// The test fixture: a catalog with one DynamoDB table, on which tests run the controller's steps.
 struct World {
     catalog: Catalog,
     alive: Vec<NodeId>,
@@ -167,7 +167,7 @@ async fn a_new_table_is_placed_and_active_once_all_partitions_serve() {
     assert_eq!(of_index(&partitions, IndexNumber(1)).count(), 1);
     assert!(partitions.iter().all(|p| p.record.replicas.len() == 3));
     assert_eq!(partitions.len(), 3, "numbers are all different");
-    // Nothing more is decided before the partitions serve.
+    // The controller makes no further change until the new partitions are serving.
     assert!(!world.step().await);
     world.all_serve().await;
     assert!(world.step().await);
@@ -306,7 +306,7 @@ async fn a_step_is_not_made_on_records_that_changed_since() {
     let stale = decision.txn(&read, None);
     world.catalog.commit(stale).await.unwrap_err();
     assert!(world.partitions().is_empty());
-    // Two controllers that create partitions at the same time: the second finds the counter changed.
+    // Two controllers create partitions concurrently. The second commit must fail, because the partition id counter has changed.
     let read = world.table().unwrap();
     let decision = world.decide();
     let first = decision.txn(&read, None);

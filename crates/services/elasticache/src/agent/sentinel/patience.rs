@@ -44,7 +44,7 @@ impl AgentHost {
         Ok(())
     }
 
-    /// The Sentinel's down-after timeout: long for a primary that may be busy, and short for one that is gone.
+    /// Chooses a Sentinel's `down-after-milliseconds`: long for a primary that may only be busy, and short for one that is gone.
     async fn patience_ms(
         &self,
         master: &WatchedMaster,

@@ -1,4 +1,4 @@
-//! A Sentinel's process: its folder, its passwords, where it listens.
+//! Starts a node's Redis Sentinel process, and manages its folder, its passwords and its listen address.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -101,7 +101,7 @@ pub(super) struct SentinelSupervisor {
 /// The monitoring configuration that the Sentinel was given for one cache.
 struct MonitoredCache {
     resource_id: String,
-    /// The configuration epoch of the last primary that the Sentinel was given.
+    /// The configuration epoch of the last primary that the agent told the Sentinel to monitor.
     elected: u64,
 }
 
@@ -142,7 +142,7 @@ impl SentinelSupervisor {
         self.release().await
     }
 
-    /// Waits until the Sentinel says that another server is the primary; for ever when none runs.
+    /// Waits until the Sentinel announces a new primary. Never returns if no Sentinel is running.
     async fn turned(&mut self) {
         match &mut self.events {
             Some(events) => {
@@ -220,7 +220,7 @@ impl SentinelSupervisor {
             .iter()
             .filter(|master| self.watching.contains_key(&master.name));
         let watched = watched.filter_map(|master| Some((master, wanted.get(&master.name)?)));
-        // Skip the caches for which the Sentinel was just given a newer primary: they have no election to prepare.
+        // Skip the caches for which the Sentinel was just told of a newer primary. They have no failover election to prepare.
         let watched = watched.filter(|(master, wanted)| master.config_epoch >= wanted.elected);
         try_join_all(watched.map(|(master, wanted)| {
             self.host
@@ -230,7 +230,7 @@ impl SentinelSupervisor {
         self.begin_watching(wanted).await
     }
 
-    /// Starts monitoring the wanted primaries that the Sentinel does not monitor yet.
+    /// Makes the Sentinel monitor those primaries in `all` that it does not monitor yet.
     async fn begin_watching(&mut self, all: &BTreeMap<String, Wanted>) -> Result<(), StepError> {
         let Some(sentinel) = &self.running else {
             return Ok(());
@@ -273,7 +273,7 @@ impl SentinelSupervisor {
         Ok(())
     }
 
-    /// Records that this Sentinel has stopped monitoring the shards that are about to switch over.
+    /// Records in the catalog that this Sentinel has stopped monitoring the shards whose planned switchover waits for that.
     async fn release(&self) -> Result<(), StepError> {
         let node = &self.host.config.node;
         for cache in self.host.catalog.view().table::<Cache>()?.iter() {
@@ -306,7 +306,7 @@ impl SentinelSupervisor {
         cache.settings.transit_encryption == (self.tls == RedisTls::Only)
     }
 
-    /// The shards that this Sentinel is to watch.
+    /// The primaries that this Sentinel should monitor, by cache name.
     fn wanted(&self) -> Result<BTreeMap<String, Wanted>, CatalogError> {
         let mut wanted = BTreeMap::new();
         for cache in self.host.catalog.view().table::<Cache>()?.iter() {

@@ -1,4 +1,4 @@
-//! Making a cache's record: ports, members, slots, endpoints.
+//! Builds the catalog record of a new cache: its ports, cache nodes, slots and endpoints.
 
 use std::collections::BTreeMap;
 
@@ -143,7 +143,7 @@ pub(crate) async fn write_new(
     write_new_telling(context, id, plan, &[]).await
 }
 
-/// Like [`write_new`], and also emits events with these messages.
+/// Writes a new cache and its endpoints to the catalog in one transaction, and emits an event for each message in `notices`.
 pub(crate) async fn write_new_telling(
     context: &Context<'_>,
     id: &str,

@@ -30,7 +30,7 @@ impl Caches {
         self.0.iter().find(|cache| fits(&cache.record))
     }
 
-    /// The replication groups.
+    /// The region's replication groups, without serverless caches.
     pub(crate) fn groups(&self) -> impl Iterator<Item = &Stored<Cache>> {
         let is_group = |cache: &&Stored<Cache>| {
             cache.record.kind == CacheKind::ReplicationGroup
@@ -54,7 +54,7 @@ impl Caches {
         found.ok_or_else(|| ElastiCacheError::NotFound(Kind::ServerlessCache, name.to_owned()))
     }
 
-    /// The cache clusters.
+    /// The region's cache clusters, each with its identifier.
     pub(crate) fn clusters(&self) -> impl Iterator<Item = (String, ClusterRef<'_>)> {
         self.0.iter().flat_map(clusters_of)
     }

@@ -1,4 +1,5 @@
-//! The code that replication groups and cache clusters share: they are caches, and members of caches.
+//! The API code that replication groups and cache clusters share. Internally a replication group is a cache, and a cache cluster is
+//! a cache or one of its members.
 
 mod create;
 mod found;

@@ -1,7 +1,7 @@
-//! The request parameters shared by all modifications of a cache: which settings apply at once, and which become pending.
+//! Handles the request parameters that all actions for modifying a cache share.
 //!
-//! Settings that restart no engine take effect with the answer; agents see them. The others go to `pending`, and the
-//! controller carries them out, at once or in the maintenance window.
+//! A setting that needs no engine restart is written to the cache's record at once, where agents see it. Other settings go into the
+//! record's `pending`. The controller applies those, at once or in the maintenance window.
 
 use quorate_control::Stored;
 
@@ -79,7 +79,7 @@ pub(crate) async fn change_version(
         return Ok(());
     }
     if requested.is_none() && becomes.is_none() {
-        // The request keeps the current engine and version, which cancels a pending change of them.
+        // The request asks for the cache's current engine and version. That cancels any pending change of either.
         pending.engine = None;
         pending.engine_version = None;
         pending.version_asked = None;

@@ -40,7 +40,8 @@ pub(crate) fn default_port(engine: Engine) -> u16 {
     }
 }
 
-/// The settings of a new cache of one node, checked; what the request leaves out is taken from `base`.
+/// Reads and validates the settings for a new cache, as for a single node. Parameters that the request omits come from `base`, if
+/// given.
 pub(crate) async fn new_settings(
     context: &Context<'_>,
     (kind, engine): (CacheKind, Engine),
@@ -106,7 +107,8 @@ pub(crate) async fn new_settings(
 /// Checks that data tiering is requested with exactly the node types that have it, as AWS requires.
 fn check_data_tiering(context: &Context<'_>, settings: &Settings) -> Result<()> {
     let has = has_data_tiering(&settings.node_type);
-    // A cache that is restored with its snapshot's node type need not request data tiering explicitly.
+    // A request without `CacheNodeType` restores a snapshot with that snapshot's node type. It need not set `DataTieringEnabled`
+    // explicitly.
     let implied = has && context.params.text("CacheNodeType").is_none();
     let requested = context.params.boolean("DataTieringEnabled")?;
     if requested.unwrap_or(implied) == has {

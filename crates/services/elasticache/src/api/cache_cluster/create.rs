@@ -106,7 +106,7 @@ fn nodes(context: &Context<'_>, engine: Engine) -> Result<u16> {
     Ok(nodes.unwrap_or(1))
 }
 
-/// Zones of the nodes: all in one, one for each, or none asked for.
+/// Reads the Availability Zones requested for a new cluster's cache nodes: one zone for all, a zone for each node, or none.
 fn zones(context: &Context<'_>, nodes: u16) -> Result<Vec<ZoneName>> {
     let params = &context.params;
     let each = zones_of(

@@ -15,7 +15,7 @@ use crate::api::{Context, Reply, Result, check, refused};
 use crate::decide::endpoints::member_endpoint_id;
 use crate::model::{Cache, CacheKind, Member, MemberNumber, Order, PendingNodes, ShardNumber};
 
-/// The one shard of a Memcached cluster.
+/// The number of the only shard in a Memcached cluster's record.
 const SHARD: ShardNumber = ShardNumber(1);
 
 /// `ModifyCacheCluster`.
@@ -106,7 +106,8 @@ fn change_nodes(
     Ok(txn)
 }
 
-/// Creates the records of added nodes, each with an address, and adds their endpoints to the transaction.
+/// Creates the records of the nodes that are added to a Memcached cluster, each with an address. Their endpoints are added to
+/// `txn`.
 fn coming(
     context: &Context<'_>,
     stored: &Stored<Cache>,

@@ -1,4 +1,4 @@
-//! Authentication of a group's clients: none, an AUTH token, or a user group.
+//! Authentication of a replication group's clients: none, an AUTH token, or a user group.
 
 use quorate_base::UnixMillis;
 
@@ -6,10 +6,10 @@ use crate::api::engines::Engines;
 use crate::api::{Context, Result, check, invalid, refused, user};
 use crate::model::{Auth, Engine, Settings, TokenHash};
 
-/// Tokens that are accepted at a time while one is rotated.
+/// The maximum number of AUTH tokens that a cache accepts at once, during a rotation.
 const TOKENS_MAX: usize = 2;
 
-/// The authentication that a request for a new group asks for.
+/// Parses the client authentication that a request for a new replication group asks for: none, an AUTH token, or user groups.
 pub(super) async fn of_new(context: &Context<'_>, engine: Engine, encrypted: bool) -> Result<Auth> {
     let token = context.params.text("AuthToken");
     let groups = context.params.list("UserGroupIds", "member");

@@ -135,7 +135,7 @@ struct Layout {
     cluster_mode: bool,
     shards: u16,
     replicas: u16,
-    /// Zones of the members, shard by shard; empty where none were asked for.
+    /// The requested Availability Zone of each cache node, shard by shard. Empty if the request names none.
     zones: Vec<ZoneName>,
     /// The slots of each shard of the snapshot being restored. A cluster-mode group starts with these shards, and then reshards to
     /// the requested number.
@@ -188,7 +188,7 @@ impl Layout {
         Ok(layout)
     }
 
-    /// `NodeGroupConfiguration`: zones and replicas, the same number in each shard.
+    /// Reads the shards' zones and replica count from `NodeGroupConfiguration`. Every shard must have the same number of replicas.
     fn read_configuration(&mut self, context: &Context<'_>) -> Result<()> {
         let given = context
             .params
@@ -255,7 +255,8 @@ impl Layout {
     }
 }
 
-/// Whether the request means a group with cluster mode: by its parameter group, its shards, or the snapshot.
+/// Whether the request creates a replication group in cluster mode. Besides `ClusterMode`, its parameter group, its number of
+/// shards or its source snapshot can imply that.
 fn is_cluster_mode(
     context: &Context<'_>,
     shards: Option<u16>,

@@ -129,7 +129,7 @@ pub(super) async fn change(
     .await
 }
 
-/// Writes a changed group, and describes it.
+/// Commits a changed replication group's record, and returns its description as the API's response.
 pub(super) async fn write(
     context: &Context<'_>,
     txn: Txn,

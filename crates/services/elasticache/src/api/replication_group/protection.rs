@@ -1,11 +1,11 @@
-//! Encryption in transit and durability: what a new group may have, and which changes AWS allows.
+//! Validates a replication group's encryption in transit and durability settings: at creation, and in the changes that AWS allows.
 
 use crate::api::engines::Engines;
 use crate::api::{Context, Result, invalid, refused};
 use crate::model::{Auth, Cache, Durability, Engine, Order, Settings, Shard, Transit};
 use crate::offerings::version_key;
 
-/// Reads encryption in transit and durability for a new group.
+/// Reads a new replication group's encryption in transit and durability from the request into `settings`.
 pub(super) async fn of_new(context: &Context<'_>, settings: &mut Settings) -> Result<()> {
     settings.set_transit(transit(context, Transit::Off)?);
     settings.durability = durability(context)?;
@@ -15,7 +15,7 @@ pub(super) async fn of_new(context: &Context<'_>, settings: &mut Settings) -> Re
     Ok(())
 }
 
-/// Records the requested changes as pending.
+/// Validates the requested changes of a replication group's encryption in transit and durability, and records them as pending.
 pub(super) async fn change(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
     let settings = &cache.settings;
     let pending = &mut cache.pending;
@@ -53,7 +53,7 @@ pub(super) async fn change(context: &Context<'_>, cache: &mut Cache) -> Result<(
     Ok(())
 }
 
-/// Checks that a group has what durability needs.
+/// Checks that a replication group meets the requirements of `Durability`: cluster mode, Multi-AZ, and a replica in each shard.
 pub(super) fn check_durable(settings: &Settings) -> Result<()> {
     if settings.cluster_mode && settings.multi_az && settings.replicas > 0 {
         return Ok(());
@@ -61,8 +61,9 @@ pub(super) fn check_durable(settings: &Settings) -> Result<()> {
     refused("Durability needs cluster mode, Multi-AZ and at least one replica in each shard.")
 }
 
-/// Checks that durability holds while slots move. Only Valkey 8 and later tell their replicas that a slot is migrating. With
-/// other engines a promoted replica treats already migrated keys as missing, and clients' next writes replace them.
+/// Refuses to reshard a replication group that has `Durability`, unless it runs Valkey 8 or later. Only those versions tell their
+/// replicas that a slot is migrating. With other engines a promoted replica treats already migrated keys as missing, and clients'
+/// next writes replace them.
 pub(super) fn check_resharding(settings: &Settings) -> Result<()> {
     let affects_replicas =
         settings.engine == Engine::Valkey && version_key(&settings.engine_version) >= vec![8];
@@ -74,7 +75,8 @@ pub(super) fn check_resharding(settings: &Settings) -> Result<()> {
     )
 }
 
-/// `EffectiveDurability`: the durability in force, while every shard has a replica in sync in another zone.
+/// A replication group's `EffectiveDurability`. It is the configured durability while every shard has an in-sync replica in another
+/// zone and no reboot is queued. Otherwise it is disabled.
 pub(super) fn effective(cache: &Cache) -> Durability {
     let mut shards = cache.topology.shards.values();
     let restarts = cache

@@ -107,7 +107,7 @@ pub(crate) async fn add_replica(
     .await
 }
 
-/// The group without one of its replicas (`DeleteCacheCluster` of a member).
+/// Returns a replication group's record with one replica removed, for a `DeleteCacheCluster` request that names that replica.
 pub(crate) fn remove_replica(
     stored: &Stored<Cache>,
     name: &str,
@@ -215,7 +215,8 @@ fn named_members(
     Ok(going.into_iter().collect())
 }
 
-/// `NewReplicaCount` for all shards, or `ReplicaConfiguration` for some.
+/// Reads each shard's requested replica count: from `NewReplicaCount` for all shards, or from `ReplicaConfiguration` for the listed
+/// ones.
 fn wanted(context: &Context<'_>, cache: &Cache) -> Result<Wanted> {
     let params = &context.params;
     let bounds = 0..=REPLICAS_MAX;
@@ -238,7 +239,8 @@ fn wanted(context: &Context<'_>, cache: &Cache) -> Result<Wanted> {
         let count = check::number(&shard, "NewReplicaCount", bounds.clone())?.unwrap_or(0);
         let zones = shard.texts("PreferredAvailabilityZones", "PreferredAvailabilityZone");
         let zones = zones.unwrap_or_default();
-        // AWS lists the zones of all members; the last ones are those of the added members.
+        // As at AWS, `PreferredAvailabilityZones` may list the zones of all of the shard's nodes. The last ones are then those of
+        // the added replicas.
         let coming = usize::from(count.saturating_sub(replicas_of(cache, number)));
         let skip = match zones.len() == usize::from(count) + 1 {
             true => zones.len() - coming,

@@ -18,7 +18,7 @@ use crate::offerings::has_data_tiering;
 /// The number of the one cache node of a Redis or Valkey cluster.
 const CACHE_NODE_ID: &str = "0001";
 
-/// A group as the API shows it.
+/// Builds the `ReplicationGroup` XML element of API responses.
 pub(super) fn to_element(context: &Context<'_>, stored: &Stored<Cache>) -> Element {
     let cache = &stored.record;
     let settings = &cache.settings;

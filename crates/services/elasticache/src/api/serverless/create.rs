@@ -45,7 +45,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     Ok(vec![shape::cache("ServerlessCache", context, &stored)])
 }
 
-/// The settings that follow from the engine alone.
+/// Builds a new serverless cache's default settings, from the requested engine and its version.
 fn defaults(context: &Context<'_>, engines: &Engines) -> Result<Settings> {
     let engine = engines::engine(context.params.required("Engine")?)?;
     let requested = request::version_asked(&context.params, engine);
@@ -84,7 +84,7 @@ fn defaults(context: &Context<'_>, engines: &Engines) -> Result<Settings> {
     Ok(settings)
 }
 
-/// The snapshot of `SnapshotArnsToRestore`.
+/// Looks up the snapshot that the request's `SnapshotArnsToRestore` names, if it names one.
 async fn restore_source(context: &Context<'_>) -> Result<Option<Stored<Snapshot>>> {
     let arn = match context.params.list("SnapshotArnsToRestore", "SnapshotArn")[..] {
         [] => return Ok(None),

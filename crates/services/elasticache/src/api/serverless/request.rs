@@ -135,7 +135,8 @@ fn snapshot_window(time: &str) -> Result<String> {
 /// `MajorEngineVersion`, as a version that the hosts' engines are searched for.
 pub(super) fn version_asked<'a>(params: &Params<'a>, engine: Engine) -> Option<&'a str> {
     match (engine, params.text("MajorEngineVersion")) {
-        // Few Linux distributions package Valkey 7. Request 7.2, for which any later installed version can substitute.
+        // Few Linux distributions package Valkey 7. Treat a request for it as one for 7.2, for which any later installed version
+        // can substitute.
         (Engine::Valkey, Some("7")) => Some("7.2"),
         (_, requested) => requested,
     }

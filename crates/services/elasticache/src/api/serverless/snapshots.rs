@@ -1,4 +1,4 @@
-//! The five actions on a `ServerlessCacheSnapshot`.
+//! The API actions that create, describe, copy, export and delete a `ServerlessCacheSnapshot`.
 
 use quorate_archive::is_bucket_name;
 use quorate_control::{Stored, Txn, retry};

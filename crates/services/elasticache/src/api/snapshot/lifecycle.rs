@@ -85,7 +85,7 @@ fn source(
     ))
 }
 
-/// The record of a snapshot that is to be taken, with its id.
+/// Builds the catalog id and the initial record of a cache snapshot that is yet to be taken.
 pub(crate) async fn intent(
     context: &Context<'_>,
     stored: &Stored<Cache>,
@@ -262,7 +262,7 @@ pub(crate) async fn find(
     }
 }
 
-/// As [`find`], for a snapshot that is to be read.
+/// Looks up a snapshot like [`find`], for reading its data. Fails unless the snapshot is available and its KMS key is enabled.
 pub(crate) async fn find_available(
     context: &Context<'_>,
     kind: Kind,

@@ -1,4 +1,4 @@
-//! Snapshots: asked for, described, copied, deleted.
+//! ElastiCache's API actions that create, describe, copy and delete snapshots.
 
 mod lifecycle;
 mod shape;

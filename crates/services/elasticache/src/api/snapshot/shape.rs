@@ -10,7 +10,7 @@ use crate::offerings::has_data_tiering;
 
 const MIB: u64 = 1 << 20;
 
-/// A snapshot as the API shows it.
+/// Builds the `Snapshot` XML element of ElastiCache's API responses.
 pub(super) fn to_element(
     context: &Context<'_>,
     id: &str,

@@ -1,4 +1,4 @@
-//! Users and user groups.
+//! Tests of ElastiCache's API for users and user groups.
 
 use super::world::{GROUP, World};
 use crate::model::{Auth, User};

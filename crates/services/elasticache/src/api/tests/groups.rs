@@ -1,4 +1,4 @@
-//! Parameter groups, subnet groups, tags, engine versions, events.
+//! Tests of ElastiCache's API for parameter groups, subnet groups, tags, engine versions and events.
 
 use quorate_base::UnixMillis;
 use quorate_control::Txn;

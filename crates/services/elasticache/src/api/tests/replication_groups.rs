@@ -1,4 +1,4 @@
-//! Replication groups.
+//! Tests of ElastiCache's API for replication groups.
 
 mod refusals;
 
@@ -235,7 +235,7 @@ async fn redis_becomes_valkey_and_nothing_else_does() {
     };
     let reply = waiting("&Engine=valkey").await;
     assert_eq!(reply, valkey("8.0.1", "default.valkey8"));
-    // Pending changes survive an unrelated modification.
+    // The pending change to Valkey survives a modification of an unrelated setting.
     let later = waiting("&SnapshotRetentionLimit=1").await;
     assert_eq!(later, valkey("8.0.1", "default.valkey8"));
     let other = waiting("&Engine=valkey&EngineVersion=7.2").await;

@@ -1,4 +1,4 @@
-//! Serverless caches: bad input, and their separation from caches of nodes.
+//! Tests of the API for serverless caches: invalid input, and their separation from node-based caches.
 
 use super::world::{GROUP, World};
 use crate::model::{Host, ShardNumber, Snapshot, SnapshotStatus};

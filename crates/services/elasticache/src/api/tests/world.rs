@@ -86,7 +86,7 @@ impl Reply {
     }
 }
 
-/// The service with its catalog.
+/// The test fixture: the ElastiCache service and its in-memory catalog.
 pub(super) struct World {
     service: ElastiCacheService,
     pub(super) catalog: Catalog,

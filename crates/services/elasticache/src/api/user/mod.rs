@@ -1,4 +1,4 @@
-//! Users and user groups.
+//! ElastiCache's API actions on users and user groups.
 
 mod access_string;
 mod authentication;

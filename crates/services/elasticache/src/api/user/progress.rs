@@ -1,4 +1,4 @@
-//! Whether the engines have the last change of a user or of a user group.
+//! Derives the status of an ElastiCache user or user group from whether the cache servers have loaded its last change.
 
 use quorate_base::Revision;
 
@@ -20,7 +20,7 @@ pub(super) fn status_at(caches: &Caches, groups: &[&str], revision: Revision) ->
     }
 }
 
-/// The status in the answer to a change.
+/// The status that a user or user group has in the response to a change, which no cache server has loaded yet.
 pub(super) fn status_after_change(caches: &Caches, groups: &[&str]) -> UserStatus {
     status_at(caches, groups, Revision(u64::MAX))
 }

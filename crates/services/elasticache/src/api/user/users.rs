@@ -149,7 +149,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     Ok(fields(context, &id, &user, &[]))
 }
 
-/// A user that can be changed.
+/// Looks up an ElastiCache user to modify or delete. Refuses the built-in user `default`.
 async fn find(context: &Context<'_>, name: &str) -> Result<Stored<User>> {
     let id = name.to_ascii_lowercase();
     if id == DEFAULT_USER {

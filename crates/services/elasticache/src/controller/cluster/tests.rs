@@ -16,11 +16,11 @@ const FIRST: ShardNumber = ShardNumber(1);
 
 struct Region {
     cache: Cache,
-    /// Members whose engines are down.
+    /// The cache nodes whose servers are down, as (shard, member) numbers.
     down: Vec<(u16, u16)>,
     /// Each member's replication offset; 0 by default.
     offsets: BTreeMap<(u16, u16), u64>,
-    /// Replicas that consider their primary down.
+    /// The replicas that consider their primary down, as (shard, member) numbers.
     losing: Vec<(u16, u16)>,
     /// Members that may lack acknowledged writes.
     lacking: Vec<(u16, u16)>,

@@ -1,4 +1,4 @@
-//! The region that the controller's tests play in.
+//! The mock region for the cache controller's tests.
 
 use super::*;
 
@@ -125,7 +125,7 @@ impl Region {
         }
     }
 
-    /// Makes the next change that is due, and says what it was.
+    /// Commits the controller's next change of the test cache, and returns its description. None if no change is due.
     pub(super) async fn step(&self) -> Option<String> {
         let stored = self.cache().await;
         let config = ControllerConfig {

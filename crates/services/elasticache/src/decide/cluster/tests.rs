@@ -6,8 +6,8 @@ use super::*;
 use crate::decide::fixture;
 use crate::model::Coordinated;
 
-/// A test cluster of two shards with two nodes each, whose servers all have the same view. Nodes 1/1, 1/2, 2/1 and 2/2 have the
-/// fixture's addresses 1, 2, 11 and 12.
+/// A test Redis Cluster of two shards with two nodes each, whose servers all report the same `CLUSTER NODES`. Written as
+/// shard/node, the nodes 1/1, 1/2, 2/1 and 2/2 have the fixture's addresses 1, 2, 11 and 12.
 struct World {
     topology: Topology,
     nodes: Vec<ClusterNode>,

@@ -1,4 +1,4 @@
-//! The parameters of a family.
+//! Looks up the parameters of a cache parameter group family.
 
 use crate::model::Engine;
 use crate::offerings::families::{engine_of_family, version_key};

@@ -1,4 +1,4 @@
-//! Parameters of cache parameter groups: what there is, what it may be, who owns it.
+//! The parameters of cache parameter groups: their definitions, their allowed values, and which of them users may set.
 
 mod family;
 mod memcached;

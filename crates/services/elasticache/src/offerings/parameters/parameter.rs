@@ -1,25 +1,25 @@
-//! One parameter: its values, and when they take effect.
+//! The definition of an ElastiCache parameter: its allowed values, and when a change takes effect.
 
-/// One parameter of a family.
+/// The definition of one parameter in a cache parameter group family.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Parameter {
-    /// As in `maxmemory-policy`.
+    /// The parameter's name, as in `maxmemory-policy`.
     pub name: &'static str,
     /// The parameter's value where no parameter group sets one.
     pub default: &'static str,
-    /// The values that it takes.
+    /// The parameter's type and allowed values.
     pub kind: ParameterKind,
-    /// Whether users may set it.
+    /// Whether users may set the parameter.
     pub modifiable: bool,
-    /// When a change takes effect.
+    /// When a change of the parameter takes effect.
     pub change: ChangeType,
-    /// The first engine version that has the parameter; empty if all have it.
+    /// The first cache engine version that has the parameter; empty if all versions have it.
     pub since: &'static str,
     /// Whether only Valkey has this parameter.
     pub is_valkeys: bool,
     /// If the parameter is only stored and never passed to an engine: the reason.
     pub recorded: Option<&'static str>,
-    /// Its description.
+    /// The parameter's description, as the API reports it.
     pub description: &'static str,
 }
 
@@ -84,30 +84,30 @@ impl Parameter {
     }
 }
 
-/// The values that a parameter takes.
+/// The type and allowed values of a cache parameter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ParameterKind {
-    /// `yes` or `no`.
+    /// The parameter's value is `yes` or `no`.
     YesNo,
-    /// `0` or `1`.
+    /// The parameter's value is `0` or `1`.
     Bit,
     /// A whole number within bounds.
     Integer(i64, i64),
-    /// Zero, or a whole number within bounds.
+    /// The parameter's value is zero, or an integer within these bounds.
     ZeroOr(i64, i64),
-    /// A number above one with a fraction.
+    /// The parameter's value is a decimal number above one.
     Factor,
-    /// One of these words.
+    /// The parameter's value is one of these words.
     Words(&'static [&'static str]),
-    /// Any of these letters, each at most once.
+    /// The parameter's value is any combination of these letters, each at most once.
     Letters(&'static str),
-    /// Commands, each followed by the word `blocked`.
+    /// The parameter's value is a list of Redis commands, each followed by the word `blocked`.
     Blocked,
     /// A value that only Quorate sets; users cannot.
     Owned,
 }
 
-/// `ChangeType`.
+/// When a change of a cache parameter takes effect: the API's `ChangeType`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ChangeType {
     /// A change takes effect on running engines.

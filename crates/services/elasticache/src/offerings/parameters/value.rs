@@ -1,13 +1,13 @@
-//! Whether a parameter takes a value.
+//! Validates the values of cache parameters, and describes the allowed ones.
 
 use crate::offerings::commands::blocked_commands;
 use crate::offerings::parameters::{ChangeType, Parameter, ParameterKind};
 
 impl Parameter {
-    /// Checks a value that a user gives.
+    /// Validates a value that a user sets for this cache parameter.
     ///
     /// # Errors
-    /// A sentence that says what is allowed.
+    /// A message that says which values are allowed, or that the parameter cannot be modified.
     pub fn check(&self, value: &str) -> Result<(), String> {
         if !self.modifiable {
             return Err(format!(
@@ -25,7 +25,7 @@ impl Parameter {
         ))
     }
 
-    /// `AllowedValues`.
+    /// The cache parameter's `AllowedValues`, as the API reports them.
     #[must_use]
     pub fn allowed(&self) -> String {
         match self.kind {
@@ -90,7 +90,7 @@ impl ParameterKind {
 }
 
 impl ChangeType {
-    /// The value's name in AWS's API.
+    /// The parameter's `ChangeType`, as AWS's API spells it.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

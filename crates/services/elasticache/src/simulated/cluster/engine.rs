@@ -22,7 +22,7 @@ struct Heard {
 pub(super) struct Server {
     pub(super) data: Data,
     pub(super) epoch: u64,
-    /// The owner of the shard's slots, in this engine's view.
+    /// The simulated server that owns the shard's hash slots, as this server sees it.
     pub(super) owner: Option<usize>,
     serves_from: u64,
     heard: [Heard; MEMBERS],
@@ -63,14 +63,14 @@ impl Servers {
         }
     }
 
-    /// Whether this engine takes writes.
+    /// Whether the simulated server `own` accepts writes.
     pub(super) fn serves(&self, own: usize, now: u64) -> bool {
         let server = &self.all[own];
         let leads = server.data.follows.is_none() && server.owner == Some(own);
         server.data.runs && leads && now >= server.serves_from
     }
 
-    /// Whether this engine has heard of the newest election.
+    /// Whether the simulated server `own` knows the newest config epoch of any server.
     pub(super) fn is_current(&self, own: usize) -> bool {
         let newest = self.all.iter().map(|server| server.epoch).max();
         let server = &self.all[own];
@@ -134,7 +134,7 @@ impl Servers {
         self.all[own].data.turn(Some(primary));
     }
 
-    /// Whether this engine would start as a primary.
+    /// The config epoch and slots with which the simulated server `own` would start as a primary; none if it would not be one.
     pub(super) fn leads(&self, own: usize) -> Option<ClusterLead> {
         let server = &self.all[own];
         let lead = ClusterLead {
@@ -162,7 +162,7 @@ impl Servers {
         server.owner = Some(own);
     }
 
-    /// The answer to `CLUSTER NODES`.
+    /// The simulated server's reply to `CLUSTER NODES`.
     pub(super) fn nodes(&self, own: usize, now: u64) -> Vec<ClusterNode> {
         let server = &self.all[own];
         let node = |member: usize| {
@@ -216,7 +216,7 @@ impl Server {
     ) -> Option<(usize, Heard)> {
         self.heard[from] = reported;
         if reported.follows.is_some() {
-            // A replica owns no slots.
+            // The sender is a replica, so it cannot still own the shard's slots.
             if self.owner == Some(from) {
                 self.owner = None;
             }
@@ -255,7 +255,7 @@ fn id(member: usize) -> ClusterNodeId {
     ClusterNodeId::parse(&format!("{member:040x}")).expect("an id")
 }
 
-/// The member of this id.
+/// The index of the simulated server with this Redis cluster node id.
 pub(super) fn member_of(node: &ClusterNodeId) -> usize {
     usize::from_str_radix(node.as_str(), 16).expect("an id of this world")
 }

@@ -1,4 +1,4 @@
-//! The region around the engines: agents, controller, clients, faults. Each step is 100 ms.
+//! The simulated region around a Redis cluster's servers: its agents, controller, clients and faults. Each step is 100 ms.
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -157,7 +157,7 @@ impl Region {
         agent.promoted_at = None;
     }
 
-    /// Clients write to the serving primary; a write is confirmed once a replica has it.
+    /// Simulates client writes to each reachable server that serves as primary. A write is confirmed once a replica has it.
     fn write(&mut self, reached: [bool; MEMBERS]) {
         if !self.now.is_multiple_of(5) {
             return;

@@ -26,14 +26,14 @@ pub(super) struct Agent {
     pub(super) contradicts_since: Option<u64>,
     pub(super) due_since: Option<u64>,
     pub(super) followed_since: Option<u64>,
-    /// Its engine's primary, as far as the agent knows.
+    /// The primary from which this agent's server replicates, as far as the agent knows; none if the server is a primary.
     pub(super) role: Option<usize>,
     pub(super) promotable: bool,
     pub(super) primary_dead: bool,
     /// When something other than the agent last changed the engine's primary, and the record's epoch then.
     pub(super) moved: Option<(u64, Epoch)>,
     pub(super) next_poll: u64,
-    /// The agent's last view of the catalog record.
+    /// The cache's catalog record as the simulated agent last saw it.
     pub(super) seen: Cache,
     /// The cache node that this host's Sentinel considers the primary.
     pub(super) elected: Option<usize>,
@@ -67,7 +67,8 @@ impl Agent {
         }
     }
 
-    /// An agent on a new host, with an empty disk and no report from its Sentinel yet.
+    /// Creates the simulated agent of a member that was moved to a new host. Its disk is empty, and its Sentinel has not reported
+    /// yet.
     pub(super) fn on_another_host(seen: &Cache, now: u64) -> Agent {
         Agent {
             is_whole: false,
@@ -92,7 +93,7 @@ impl Agent {
         self.followed_since = None;
     }
 
-    /// As `agent::engine` does with the answer to `INFO`.
+    /// Updates the simulated agent from its server's `INFO`, as `agent::engine` does.
     pub(super) fn note_info(&mut self, data: &Data, is_primary: bool, epoch: Epoch, now: u64) {
         let info = &data.info();
         let follows = data.follows;

@@ -83,7 +83,7 @@ impl Region {
         record.node.clone().expect("it is placed")
     }
 
-    /// Models one poll of `agent::member`.
+    /// Simulates one reconcile pass of the cache agent (`agent::member`) for the cache node `own`.
     pub(super) fn poll(&mut self, own: usize, has_catalog: bool) {
         let cache = self.agents[own].seen.clone();
         let shard = &cache.topology.shards[&SHARD];
@@ -232,7 +232,7 @@ impl Region {
         }
     }
 
-    /// Models `agent::handover` for an outgoing primary.
+    /// Simulates the agent's part (`agent::handover`) in a planned switchover, on the primary that is being replaced.
     fn hand_over(&mut self, own: usize) {
         let shard = &self.agents[own].seen.topology.shards[&SHARD];
         let is_primary = shard.primary == Some(MemberNumber(number(own)));

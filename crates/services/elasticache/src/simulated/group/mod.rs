@@ -1,4 +1,4 @@
-//! A group without cluster mode, with its Sentinels.
+//! A simulation of a replication group without cluster mode, and of its Redis Sentinels.
 
 mod agent;
 mod duties;

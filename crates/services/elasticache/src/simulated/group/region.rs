@@ -1,4 +1,4 @@
-//! The region around servers and Sentinels: hosts, clients and faults. Each step is 100 ms.
+//! The simulated region around a replication group's servers and Sentinels: its hosts, clients and faults. Each step is 100 ms.
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};

@@ -8,7 +8,8 @@ use crate::simulated::data::{Data, MEMBERS};
 
 /// The Sentinel's down-after timeout. This and the following times are in steps of 100 ms.
 const DOWN_AFTER: u64 = 10;
-/// The total time that a Sentinel waits before a failover: for a closed port, or while its agent probes the silent node.
+/// The total simulation steps that a Sentinel waits before a failover. It waits for the primary's port to close, or while its agent
+/// probes the silent node.
 const GONE_AFTER: u64 = 30;
 const FAILOVER_TIMEOUT: u64 = 20;
 /// The maximum jitter of a Sentinel's retry.
@@ -62,7 +63,7 @@ pub(super) struct Watch {
 pub(super) struct Sentinel {
     pub(super) runs: bool,
     pub(super) watch: Option<Watch>,
-    /// The newest epoch that this Sentinel knows, and the newest in which it voted.
+    /// The newest election epoch that this Sentinel knows. The next field is the newest epoch in which it has voted.
     epoch: u64,
     voted: u64,
 }
@@ -108,7 +109,8 @@ impl Sentinel {
         }
     }
 
-    /// Requests this Sentinel's vote. Returns true if it has not voted in this epoch or a later one.
+    /// Asks this simulated Sentinel to vote for a failover leader in `epoch`. Returns true if it grants the vote, which it does
+    /// unless it has voted in that epoch or a later one.
     fn votes(&mut self, epoch: u64, tried: Option<u64>) -> bool {
         self.epoch = self.epoch.max(epoch);
         let is_first = self.voted < epoch;
@@ -156,7 +158,7 @@ impl Watch {
         }
     }
 
-    /// The known replica with the most data.
+    /// Chooses the replica that the simulated Sentinel would promote: the eligible one with the highest replication offset.
     fn best(&self, now: u64) -> Option<usize> {
         let down_for = self.down_since.map_or(0, |since| now - since);
         let fits = |member: &usize| {
@@ -275,7 +277,7 @@ fn elect(
         })
 }
 
-/// Once the promoted server reports that it is primary, points all others at it.
+/// Finishes a simulated Sentinel's failover: once the promoted server reports that it is primary, points the other servers at it.
 fn finish(watch: &mut Watch, servers: &mut [Data], meets: &impl Fn(usize) -> bool, now: u64) {
     let Some(failover) = watch.failover else {
         return;
@@ -302,7 +304,7 @@ fn notice_down(watch: &mut Watch, now: u64) {
     watch.down_since = gone.then(|| watch.down_since.unwrap_or(now));
 }
 
-/// Repoints replicas that have followed the wrong primary for too long.
+/// Makes a simulated Sentinel reconfigure the replicas that have followed the wrong primary for too long.
 fn correct(watch: &Watch, servers: &mut [Data], meets: &impl Fn(usize) -> bool, now: u64) {
     if !watch.looks_sane(now) {
         return;

@@ -39,7 +39,7 @@ pub(super) fn text<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     xml.split_once(&format!("<{name}>"))?.1.split('<').next()
 }
 
-/// The administrator of an empty account.
+/// A test client with an administrator's access key, in a new AWS account without IAM entities.
 pub(super) async fn administrator(enforcement: Enforcement) -> Client {
     let catalog = Catalog::in_memory();
     let record = AccessKeyRecord {
@@ -97,7 +97,7 @@ impl Client {
         }
     }
 
-    /// The XML of the answer, which may be an error.
+    /// Calls an action of IAM or STS, and returns the XML response, which may be an error.
     pub(super) async fn ask(&self, action: &str, members: Members<'_>) -> String {
         let directory = self.gate.directory.clone();
         let service: Box<dyn Service> = match action {
@@ -153,7 +153,8 @@ impl Client {
         self.issue("CreateAccessKey", &members[..1]).await
     }
 
-    /// The decision on another service's action. The error is the refusal's sentence.
+    /// Evaluates whether this client's IAM policies allow another service's action on a resource. The error is the denial's
+    /// message.
     pub(super) fn may(&self, action: &str, resource: &str) -> Result<(), String> {
         let key = self.caller().unwrap().key;
         let evaluated = key

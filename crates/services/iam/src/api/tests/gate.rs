@@ -1,4 +1,4 @@
-//! The setting `policies`, forwarded calls, and the keys of `quorate keys`.
+//! Tests of the authorization gate: the configuration setting `policies`, forwarded calls, and the access keys of `quorate keys`.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Roles and temporary keys.
+//! Tests of assuming IAM roles, and of temporary credentials.
 
 use serde_json::{Value, json};
 

@@ -11,7 +11,7 @@ use quorate_wire::service::{Call, Service};
 
 use crate::KmsService;
 
-/// The plaintext `x` in base64.
+/// The test plaintext `x`, in base64.
 pub(super) const X: &str = "eA==";
 
 pub(super) struct Kms {
@@ -53,7 +53,7 @@ impl Kms {
         Kms { catalog, service }
     }
 
-    /// The answer, which may be an error with the status 400.
+    /// Calls a KMS operation, and returns the JSON response. It may be an error, which must have the HTTP status 400.
     pub(super) fn ask(&self, operation: &str, body: &impl ToString) -> Value {
         let response = at_once(self.service.call(call(operation, body)));
         let answer: Value = serde_json::from_slice(response.body()).unwrap();
@@ -94,7 +94,7 @@ impl Kms {
         );
     }
 
-    /// Encrypts [`X`], and returns the request that decrypts it.
+    /// Encrypts the test plaintext `X` with `key`, and returns the body of the `Decrypt` request for the result.
     pub(super) fn encrypted(&self, key: &str) -> Value {
         let answer = self.ok("Encrypt", &json!({"KeyId": key, "Plaintext": X}));
         json!({"CiphertextBlob": answer["CiphertextBlob"]})

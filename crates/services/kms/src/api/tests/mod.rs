@@ -1,4 +1,4 @@
-//! The API on a catalog in memory. Sources: the KMS API reference, and `docs/reference/kms.md`.
+//! Tests of the KMS API on an in-memory catalog. Sources: the KMS API reference, and `docs/reference/kms.md`.
 
 mod client;
 mod encryption;

@@ -1,4 +1,4 @@
-//! Calls to the writer of another database, on whichever node it runs.
+//! RPCs to a database's writer, on whichever node that runs, for switchovers of blue/green deployments and global clusters.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -20,7 +20,8 @@ pub(super) const REACH_WITHIN: Duration = Duration::from_millis(500);
 /// How long an unused read snapshot of a table, opened for a checksum, is kept.
 const SNAPSHOT_TTL: Duration = Duration::from_secs(10);
 
-/// A request to another database's writer. The reply is a text, or none for "not yet".
+/// An RPC request to a database's writer, on behalf of a blue/green deployment or a global cluster. The reply is a text, or none if
+/// the result is not ready yet.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Request {
     Position,

@@ -1,5 +1,5 @@
-//! The work of a global cluster's writer: it hands over in a switchover, completes its promotion, or monitors its replication from
-//! the primary.
+//! The agent's tasks for the writer of a global cluster's member. It hands over the primary role in a switchover, completes its own
+//! promotion, or monitors its replication from the primary.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -171,8 +171,8 @@ async fn step(
 }
 
 impl Step<'_> {
-    /// Edits the global cluster's record, unless its switchover or failover state, or the local cluster's epoch, has changed
-    /// meanwhile.
+    /// Edits the global cluster's record. Does nothing if its switchover or failover state, or the local cluster's epoch, has
+    /// changed since this reconcile pass read them.
     async fn change(&self, edit: impl FnOnce(&mut GlobalCluster)) -> Result<(), StepError> {
         let view = self.host.catalog.view();
         let read = &self.global.record;
@@ -208,15 +208,16 @@ impl Step<'_> {
             .await
     }
 
-    /// Whether the secondary in `region` replays the log up to `wanted` within the timeout. Replayed log is stored on its volume.
+    /// Whether the global cluster's secondary in `region` replays the primary's log up to `wanted` before the timeout. Log that it
+    /// has replayed is stored on its own volume.
     async fn is_reached(
         &self,
         region: &RegionName,
         wanted: &Position,
         within: Duration,
     ) -> Result<bool, StepError> {
-        // Start the timeout at the first reply: a round trip may take longer than `within`, and the first request arrives before
-        // the replicated log.
+        // Start the timeout only at the secondary's first reply. A round trip between regions may take longer than `within`, and
+        // the first request gets there before the replicated log.
         let mut began: Option<Instant> = None;
         while began.is_none_or(|at| at.elapsed() < within) {
             let Some(theirs) = self

@@ -58,7 +58,7 @@ impl Heartbeats {
             .map(|since| now.millis_since(since))
     }
 
-    /// Describes the possible data loss, for a failover's event.
+    /// Describes the commits that this secondary may lack, for the event of a global cluster's failover.
     pub(super) fn loss(&self) -> String {
         let known = match self.complete_until.zip(self.last_answer) {
             Some((until, last)) => format!(

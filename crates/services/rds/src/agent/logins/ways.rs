@@ -1,4 +1,5 @@
-//! The endpoints through which clients reach a member, as the API reports them.
+//! The endpoints through which clients reach one database server, as the API reports them. An IAM login token must name one of
+//! them.
 
 use std::net::IpAddr;
 
@@ -10,7 +11,7 @@ use crate::clusters::multi_az;
 use crate::clusters::records::{endpoints, member_endpoint_id};
 use crate::model::Instance;
 
-/// The endpoints through which clients can reach a member, by catalog id.
+/// The endpoints through which clients can reach one database server, each with its id in the catalog.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Ways {
     endpoints: Vec<(String, EndpointAddress)>,

@@ -1,4 +1,4 @@
-//! Servers of MySQL or MariaDB that no client reaches, for restores and upgrades.
+//! Temporary MySQL or MariaDB servers for restores and upgrades, which clients cannot reach.
 
 use quorate_engines::MemberPaths;
 use quorate_mysql::{

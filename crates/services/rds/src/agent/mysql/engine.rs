@@ -1,4 +1,4 @@
-//! MySQL or MariaDB behind the agent's traits.
+//! Implements the RDS agent's engine traits for MySQL and MariaDB.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -117,7 +117,8 @@ impl Member {
         if let Some(FollowerError::Applying(code)) = state.and_then(|state| state.trouble)
             && !is_replica
         {
-            // No commit may rely on this standby: it stops acknowledging, and the primary continues without it.
+            // This standby's applier has stopped, so no commit may rely on it. Stop its receiver: it then acknowledges nothing, and
+            // the primary continues without it.
             apply_received(server).await?;
             self.report_stopped_applier(assignment, code).await?;
         }

@@ -11,7 +11,8 @@ use crate::agent::versions::{choose, polled_at};
 use crate::offerings::Program;
 
 impl AgentHost {
-    /// The MySQL or MariaDB installation that can run this version's data, with its OS user and supervisor program (guard).
+    /// Finds the MySQL or MariaDB installation that can run data of `engine_version`. The result includes its OS user and
+    /// supervisor program (guard).
     pub fn mysql(&self, engine_version: &str) -> Result<MysqlHost, StepError> {
         let installs = self.installs();
         let program = Program::of_version(engine_version);

@@ -26,7 +26,7 @@ use crate::decide::member::CopyFacts;
 use crate::model::{EventCategory, Role};
 use crate::offerings::{AuditSetting, Program, audit_settings};
 
-/// Time between two comparisons of the binary logs with the free storage.
+/// The interval between checks of the binlogs' size against the instance's free storage.
 const CHECK_LOGS_EVERY: Duration = Duration::from_secs(2);
 
 fn first_accounts(assignment: &Assignment) -> Result<Bootstrap, EngineError> {
@@ -76,7 +76,8 @@ impl Member {
                 replicates: follows.is_some(),
                 pair: self.pair(assignment, start)?,
             },
-            // The first supervision pass sets read-only mode again, with the accounts that may still write.
+            // Start read-only if the storage is full. The first supervision pass sets read-only mode again, with the accounts that
+            // may still write.
             reads_only: self.data.reads_only(),
             aurora: None,
             token_server: self.host.token_server(&self.resource_id),

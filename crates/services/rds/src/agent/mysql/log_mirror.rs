@@ -194,7 +194,7 @@ impl Pull {
         }
     }
 
-    /// Stops the task, and returns the binlog mirror once nothing writes to it any more.
+    /// Stops the task that mirrors the primary's binlog, and returns the mirror once nothing writes to it any more.
     async fn end(self) -> LogMirror {
         drop(self.stop);
         self.task.await.expect("mirroring does not panic")

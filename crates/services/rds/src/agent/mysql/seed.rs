@@ -53,7 +53,8 @@ impl Member {
                     .topology
                     .is_promotable(&self.host.config.node) =>
             {
-                // The standby is still promotable. It stops acknowledging, so that the primary stops relying on it.
+                // The catalog still lists this standby as promotable, so its data cannot be replaced yet. Make it stop
+                // acknowledging commits, so that the primary stops relying on it.
                 if let Some(server) = self.host.mysql_server(&self.resource_id) {
                     apply_received(&server).await?;
                 }
@@ -72,7 +73,7 @@ impl Member {
                 Ok(Progress::Done)
             }
             (SnapshotStatus::Failed, _) => {
-                // Delete the failed seed snapshot, so that a new one is taken.
+                // Delete the failed snapshot that was to supply this follower's initial data, so that its source takes a new one.
                 self.end_seed(&id).await?;
                 Err(StepError::Host(format!(
                     "the node of {} could not write its data to the archive: see that node's log",
@@ -83,14 +84,15 @@ impl Member {
         }
     }
 
-    /// The name under which this member's initial snapshot is recorded: a standby's copy name, or a read replica's resource id.
+    /// The name under which the snapshot with this server's initial data is recorded. For a standby it is the name of its data
+    /// copy, and for a read replica its resource id.
     fn seeded(&self, assignment: &Assignment) -> String {
         let copy = assignment.instance().copy_name(&self.host.config.node);
         copy.filter(|_| assignment.instance().source.is_none())
             .unwrap_or_else(|| self.resource_id.clone())
     }
 
-    /// Installs a follower's initial snapshot (its seed), replacing any existing copy.
+    /// Installs a snapshot of the source as the initial data (seed) of a standby or read replica. It replaces any existing data.
     async fn begin_with(
         &mut self,
         assignment: &Assignment,
@@ -111,7 +113,7 @@ impl Member {
             self.paths.take_image()?;
             return Ok(self.mark(assignment, &from.lineage, role)?);
         }
-        // From here on, no commit relies on this follower's old data.
+        // The standby or replica stops here to get new data. From then on, no commit of the primary relies on its old data.
         self.end_engine(StopMode::Fast).await;
         let Some(incarnation) = self.begin_incarnation(assignment).await? else {
             return Ok(self.paths.discard_image()?);

@@ -18,7 +18,8 @@ use crate::packs::Packing;
 pub(super) struct MysqlSource {
     server: Arc<RunningMysql>,
     to: CopyPlace,
-    /// The means to pause the server for the copy; none for a MariaDB whose tablespaces stream straight into the archive.
+    /// The handle that pauses the server while a snapshot copies its data. None for a MariaDB whose tablespaces stream straight
+    /// into the archive.
     pausing: Option<Pausing>,
 }
 

@@ -1,4 +1,4 @@
-//! PostgreSQL behind the agent's traits.
+//! Implements the RDS agent's engine traits for PostgreSQL.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -143,7 +143,7 @@ impl InstanceEngine for Postgres {
         _assignment: &Assignment,
         _place: &MemberPaths,
     ) -> Result<(), StepError> {
-        // PostgreSQL needs no preparation: it recovers when it starts.
+        // A copy of PostgreSQL's data needs no prepare step: the server recovers when it starts.
         Ok(())
     }
 
@@ -211,7 +211,7 @@ impl InstanceServer for RunningPostgres {
         member: &Member,
         assignment: &Assignment,
     ) -> Result<(), StepError> {
-        // Followers rewind to this checkpoint.
+        // Write a checkpoint on the new primary, because its followers' rewinds need one.
         self.checkpoint().await?;
         keep_slots(&*self.admin().await?, &member.wanted_slots(assignment)).await
     }

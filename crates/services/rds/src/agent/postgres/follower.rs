@@ -146,7 +146,8 @@ impl Member {
         Ok(false)
     }
 
-    /// Starts a fresh base backup for a follower that gets no WAL stream. Its current data and engine stay in use meanwhile.
+    /// Starts a fresh base backup for a standby or replica that gets no WAL stream. Its current data and server stay in use
+    /// meanwhile.
     pub(crate) async fn watch_stream(
         &mut self,
         assignment: &Assignment,
@@ -253,7 +254,8 @@ impl Member {
                 self.mark(assignment, &to.lineage, MemberRole::Standby)?;
             }
             RewindOutcome::Impossible(why) => {
-                // The data is marked as half rewound, so a fresh copy will be made beside it.
+                // The data folder stays marked as half rewound after the failed `pg_rewind`, so a fresh base backup will be taken
+                // beside it.
                 tracing::warn!(instance = %assignment.id(), why, "a copy cannot be rewound");
             }
         }
@@ -288,7 +290,7 @@ const PROMOTE_TIMEOUT: Duration = Duration::from_secs(600);
 /// The timeout for connecting to an engine on another node.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Whether somebody listens at an engine's address.
+/// Whether a database server's address accepts a TCP connection.
 async fn answers(address: SocketAddr) -> bool {
     let connected = tokio::time::timeout(ANSWER_TIMEOUT, TcpStream::connect(address)).await;
     matches!(connected, Ok(Ok(_)))

@@ -57,7 +57,7 @@ impl Tries {
         ));
     }
 
-    /// Whether the backoff before the next attempt is still running.
+    /// Whether the backoff before the next attempt to recopy the follower's data is still running.
     pub(crate) fn rests(&self) -> bool {
         self.rest_until.is_some_and(|until| Instant::now() < until)
     }
@@ -105,12 +105,13 @@ impl Member {
         let paths = self.paths.prepare_fresh(&self.host.account)?;
         let mut upstream = self.upstream(assignment.instance(), from);
         if self.engine.is_some() {
-            // The running engine keeps using its replication slot, so the copy gets a temporary one.
+            // The running engine keeps using its replication slot, so the new base backup uses a temporary slot instead.
             upstream.slot = None;
         }
         let tools = PostgresTools::new(self.host.postgres(version)?, paths.clone());
         let grown = self.grown.clone();
-        // A base backup made while the engine runs is not a step of the reconcile loop, so it needs its own permit for heavy work.
+        // A base backup must wait its turn in the node's queue for heavy work. One made while the engine runs is not a reconcile
+        // step, so it joins that queue itself.
         let turn = self
             .turn
             .is_none()

@@ -19,7 +19,8 @@ use crate::decide::upgrade::can_follow;
 use crate::model::{EventCategory, Role};
 
 impl Assignment {
-    /// The source that this replica is to be recopied from, once the source runs the replica's target version.
+    /// The source's primary, if this read replica must be recopied from it because the source has completed its major version
+    /// upgrade.
     pub(crate) fn upgraded_source(&self, role: Role) -> Option<UpstreamFacts> {
         let instance = self.instance();
         let source = self.source.as_ref()?;
@@ -29,7 +30,7 @@ impl Assignment {
 }
 
 impl Member {
-    /// One supervision round of a replica that is upgraded with its source.
+    /// Runs one reconcile pass of a PostgreSQL read replica's major version upgrade, which recopies its upgraded source's data.
     pub(crate) async fn upgrade_replica(
         &mut self,
         assignment: &Assignment,

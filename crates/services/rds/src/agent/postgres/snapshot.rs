@@ -1,4 +1,4 @@
-//! A PostgreSQL's part in a snapshot: a base backup of the standby or the primary.
+//! Supplies a PostgreSQL instance's data for a DB snapshot: a base backup of its standby or primary.
 
 use std::fs::File;
 use std::net::SocketAddr;

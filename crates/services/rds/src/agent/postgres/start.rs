@@ -1,4 +1,4 @@
-//! Starts a PostgreSQL.
+//! Starts the PostgreSQL server of an instance's member.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The actions on blue/green deployments.
+//! The handlers of RDS's actions on blue/green deployments.
 
 mod create;
 mod describe;

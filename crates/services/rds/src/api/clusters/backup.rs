@@ -9,7 +9,7 @@ use crate::api::{Context, Result, restore_time};
 use crate::clusters::backup::{bases_of, chains_at, restorable_to};
 use crate::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot, RestoreSource};
 
-/// Backups and snapshots of all clusters.
+/// The catalog records of all Aurora clusters' continuous backups and snapshots, as one request read them.
 pub(super) struct Backups {
     backups: Vec<Stored<ClusterBackup>>,
     snapshots: Vec<Stored<ClusterSnapshot>>,

@@ -1,4 +1,4 @@
-//! `ServerlessV2ScalingConfiguration`, and the class that needs it.
+//! Validates a cluster's `ServerlessV2ScalingConfiguration`, and the instance class `db.serverless` that requires it.
 
 use quorate_wire::query::Params;
 use quorate_wire::xml::Element;
@@ -62,7 +62,8 @@ fn capacity(params: &Params<'_>, member: &str) -> Result<Option<Capacity>> {
     }
 }
 
-/// Refuses settings that a node of an earlier release would drop.
+/// Refuses Serverless v2 and Data API settings while a node runs an earlier release, which would drop them from the cluster's
+/// record.
 pub(crate) async fn check_nodes(context: &Context<'_>, settings: &ClusterSettings) -> Result<()> {
     if (settings.scaling.is_some() || settings.http_endpoint)
         && let Some(host) = context

@@ -1,4 +1,4 @@
-//! The engines that hosts report, and the choice of a version for a request.
+//! The database engine versions that the region's hosts have installed, and the choice among them for a request.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,7 @@ use crate::offerings::{
 /// Sorts an engine's versions by program, and the older ones first.
 type VersionKey = (ApiEngine, Program, Vec<u64>);
 
-/// The engines that hosts report.
+/// The database engine versions that the region's hosts have installed.
 pub(crate) struct Engines {
     /// The zones in which each engine version can run. Versions run by MySQL sort after those for which MariaDB substitutes.
     versions: BTreeMap<VersionKey, (String, BTreeSet<ZoneName>)>,

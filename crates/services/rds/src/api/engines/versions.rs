@@ -50,8 +50,8 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
             })
     });
     if default_only {
-        // Versions are sorted newest first. An engine's default is the first for which Quorate has server extensions. Aurora
-        // MySQL's default is an 8.0 version, as for a request without a version.
+        // Keep only each engine's default version: the newest for which Quorate has server extensions. The list is already sorted
+        // newest first. Aurora MySQL's default is an 8.0 version, as for a request without a version.
         let is_later =
             |engine, version| engine == ApiEngine::AuroraMysql && major_of(version) != "8.0";
         listed.sort_by_key(|&(engine, version)| {

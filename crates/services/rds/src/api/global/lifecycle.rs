@@ -36,8 +36,8 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     let here = &context.region.name;
     migration::require_switchovers(context).await?;
     let global = retry(|| async {
-        // Global clusters are not keyed by name. So rewrite the first host's record, to make concurrent requests for one name
-        // conflict.
+        // Global clusters' catalog records are not keyed by name. So rewrite an unrelated record, the first host's, to make
+        // concurrent creations with one name conflict.
         let mut txn = Txn::new().hold(context.list::<Host>().await?.first());
         require_free(context, &name).await?;
         let source = source(context).await?;
@@ -215,7 +215,8 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// The version to report after a request for another one. Only a global cluster without members has a version of its own.
+/// The engine version that a global cluster reports after a request for the version `requested`. Only a global cluster without
+/// members has a version of its own.
 fn next_version(
     context: &Context<'_>,
     engines: &Engines,

@@ -1,4 +1,5 @@
-//! `CreateDBCluster` in a global cluster, and `RemoveFromGlobalCluster`.
+//! Adds and removes a global cluster's member clusters: `CreateDBCluster` with a `GlobalClusterIdentifier`, and
+//! `RemoveFromGlobalCluster`.
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Stored, Txn, retry};
@@ -47,7 +48,7 @@ pub(super) fn membership(
     })
 }
 
-/// Adds a region's cluster to a global cluster. The first member is the primary.
+/// Adds the cluster `name` in `region` to a global cluster's record. The first cluster added becomes the primary.
 pub(super) fn enroll(global: &mut GlobalCluster, region: &RegionName, name: &str) {
     if global.members.is_empty() {
         global.move_home(region);

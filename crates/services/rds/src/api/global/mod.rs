@@ -1,4 +1,4 @@
-//! The actions on global clusters.
+//! The RDS API actions on Aurora global clusters.
 
 mod describe;
 mod lifecycle;

@@ -255,7 +255,7 @@ pub(crate) struct Master {
     pub(crate) secret: Option<NewSecret>,
 }
 
-/// Name and password of the master user of a new `db` or `cluster`.
+/// Reads and validates the master user's name and password for a new instance or cluster. `kind` is `db` or `cluster`.
 pub(crate) fn master(context: &Context<'_>, program: Program, kind: &str) -> Result<Master> {
     let params = &context.params;
     let username = given(params, "MasterUsername")?;

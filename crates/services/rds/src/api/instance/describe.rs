@@ -42,7 +42,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
             "db-instance-id" => instance.id == id_of(context, value),
             "dbi-resource-id" => instance.record.resource_id.eq_ignore_ascii_case(value),
             "engine" => instance.record.settings.engine == value,
-            // No instance belongs to a Directory Service domain.
+            // The remaining filter, by Directory Service domain, matches nothing: no DB instance belongs to a domain.
             _ => false,
         })
     });
@@ -70,7 +70,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 struct InstanceView<'f> {
     id: &'f str,
     record: Cow<'f, Instance>,
-    /// The cluster, and the member's promotion tier there.
+    /// For a DB instance of a cluster: the cluster's identifier, and the instance's promotion tier.
     member: Option<(&'f str, u8)>,
 }
 

@@ -188,9 +188,9 @@ impl Fleet {
         })
     }
 
-    /// The DB parameter groups that something uses.
+    /// The names of the DB parameter groups that are in use, or that a pending change will use.
     pub(crate) fn parameter_groups(&self) -> impl Iterator<Item = &str> {
-        // A Multi-AZ DB cluster has a DB cluster parameter group.
+        // Skip Multi-AZ DB clusters: they are stored as instances, but their group is a DB cluster parameter group.
         let instances = self.instances.iter().filter(|i| i.record.cluster.is_none());
         instances
             .flat_map(|instance| {
@@ -276,7 +276,7 @@ pub(crate) fn id_of(context: &Context<'_>, name: &str) -> String {
     context.record_id(id_of_kind(context, kind, name))
 }
 
-/// The identifier that a request means: a name in any case, or the ARN of a resource of this region whose kind is
+/// Resolves a request's `name` to a lower-case identifier. `name` may also be the ARN of a resource in this region whose type is
 /// `prefix`, as in `cluster:`.
 pub(crate) fn id_of_kind(context: &Context<'_>, prefix: &str, name: &str) -> String {
     let of_arn = name.parse::<Arn>().ok().and_then(|arn| {

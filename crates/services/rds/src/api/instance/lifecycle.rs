@@ -59,7 +59,8 @@ pub(crate) async fn stop(context: &Context<'_>) -> Reply {
         let txn = if let Some(snapshot) = requested {
             let (id, _, txn) =
                 snapshot::intent(context, &stored, (SNAPSHOT, snapshot), &[]).await?;
-            // The engine takes the snapshot, and then stops.
+            // The request asks for a snapshot before the stop. The instance keeps running until that snapshot is taken, and then
+            // stops.
             instance.final_snapshot = Some(id);
             txn
         } else {
@@ -71,7 +72,7 @@ pub(crate) async fn stop(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// The instance's record, if it may be stopped.
+/// Checks that the DB instance may be stopped, and returns a copy of its record.
 fn stoppable(fleet: &Fleet, stored: &Stored<Instance>) -> Result<Instance> {
     require_available(stored)?;
     if stored.record.source.is_some() {
@@ -115,7 +116,8 @@ pub(crate) async fn promote(context: &Context<'_>) -> Reply {
                 "DB Instance is not a read replica.",
             )));
         }
-        // A replica that waits for its source's upgrade may be promoted: its source may be gone, and its data is intact.
+        // A read replica may be promoted even while it waits for its source's major upgrade. Its source may be gone, and its own
+        // data is intact.
         let waits = instance.status == Status::Upgrading
             && instance.upgrade.is_some()
             && instance.program().traits().replicates_pages;

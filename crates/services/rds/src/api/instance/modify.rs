@@ -90,7 +90,8 @@ fn requested(context: &Context<'_>) -> Result<ModifyRequest> {
     })
 }
 
-/// Validates and resolves the request's references to other records, and returns the transaction conditions that keep them valid.
+/// Validates and resolves the other resources that a `ModifyDBInstance` request names. Returns a transaction whose conditions fail
+/// if those change concurrently.
 async fn refer(
     context: &Context<'_>,
     fleet: &Fleet,
@@ -176,7 +177,8 @@ async fn take_version(
         requested.engine_version = Some(current.clone());
         return Ok(None);
     }
-    // An older MySQL may run in place of the version that users are told. Tools send that version again with each change.
+    // An older MySQL may run in place of the version that the API reports. Tools send that reported version with every
+    // modification, so do not take it for an upgrade.
     let is_reported = settings.version_asked.as_ref() == Some(version);
     if is_reported && !engines.mysql_of_series(current).any(|own| own == version) {
         requested.version_asked.clone_from(&settings.version_asked);

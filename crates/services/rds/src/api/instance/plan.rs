@@ -26,7 +26,7 @@ pub(super) struct ModifyRequest {
     pub(super) max_allocated_storage_gib: Option<u32>,
     pub(super) multi_az: Option<bool>,
     pub(super) engine_version: Option<String>,
-    /// The version to report to users from now on, when `engine_version` is the one already running.
+    /// The engine version for the API to report, if the request changes only that, because `engine_version` already runs.
     pub(super) version_asked: Option<String>,
     pub(super) allow_major: bool,
     pub(super) verifier: Option<PasswordVerifier>,
@@ -34,17 +34,17 @@ pub(super) struct ModifyRequest {
     pub(super) endpoint: Option<EndpointAddress>,
     pub(super) new_id: Option<String>,
     pub(super) parameter_group: Option<String>,
-    /// The parameter group that comes with `engine_version`, where that is of another major version.
+    /// The parameter group to use after the upgrade, if `engine_version` is of another major version.
     pub(super) next_group: Option<String>,
     /// The new option group; none for the default one.
     pub(super) option_group: Option<String>,
     pub(super) subnet_group: Option<String>,
-    /// The master password's secret after this change.
+    /// The id of the Secrets Manager secret that holds the master password after this modification, if RDS manages it.
     pub(super) master_secret: Option<String>,
 }
 
 impl ModifyRequest {
-    /// Applies the request to a copy of the stored instance.
+    /// Applies the `ModifyDBInstance` request to `instance`, a copy of the stored record.
     pub(super) fn plan(self, stored: &Stored<Instance>, instance: &mut Instance) -> Result<()> {
         if instance.source.is_some() {
             self.check_replica()?;
@@ -55,7 +55,7 @@ impl ModifyRequest {
         self.postpone(&stored.record.settings, instance);
         self.change_pending(&stored.id, instance);
         let pending = &mut instance.pending;
-        // A new password does not wait for the window, nor does a new port.
+        // A new master password or port applies at once, without waiting for the maintenance window.
         let nothing_else = PendingChanges {
             apply_now: pending.apply_now,
             master_verifier: pending.master_verifier.clone(),
@@ -92,7 +92,8 @@ impl ModifyRequest {
         instance.pending.backup_retention_days = waits.then(|| std::mem::replace(days, before));
     }
 
-    /// Makes changes pending that need no work here, but that AWS defers to the maintenance window.
+    /// Defers some changes, such as a new subnet group, to the maintenance window as AWS does. Quorate could apply them at once,
+    /// because they need no work.
     fn postpone(&self, before: &Settings, instance: &mut Instance) {
         let settings = &mut instance.settings;
         let pending = &mut instance.pending;
@@ -222,7 +223,8 @@ fn wait<T: Clone + PartialEq>(pending: &mut Option<T>, requested: Option<&T>, in
     }
 }
 
-/// The storage size after a requested increase from `now`. As at AWS, an increase below 10% is rounded up.
+/// The allocated storage in GiB after a request to grow it from `now`. As at AWS, an increase of less than 10% is rounded up to
+/// 10%.
 fn grown(now: u32, requested: u32) -> Result<u32> {
     if requested < now {
         return refused(format!(

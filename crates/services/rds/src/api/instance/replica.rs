@@ -52,7 +52,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// The source: an instance, or a Multi-AZ DB cluster.
+/// Finds the source that a `CreateDBInstanceReadReplica` request names: a DB instance, or a Multi-AZ DB cluster.
 fn source<'f>(context: &Context<'_>, fleet: &'f Fleet) -> Result<&'f Stored<Instance>> {
     let Some(cluster) = context.params.text("SourceDBClusterIdentifier") else {
         return fleet.find(context, context.params.required(SOURCE)?);
@@ -130,7 +130,7 @@ fn check_count(source: &str, replicas: usize) -> Result<()> {
     Ok(())
 }
 
-/// The source's settings with what the request overrides.
+/// Builds a new read replica's settings: those of its source, overridden by the request.
 async fn settings(context: &Context<'_>, source: &Instance) -> Result<Settings> {
     let params = &context.params;
     if params.flag("MultiAZ")? {
@@ -148,7 +148,7 @@ async fn settings(context: &Context<'_>, source: &Instance) -> Result<Settings> 
     engines.check_capacity(context, version, settings.zone.as_ref(), false)?;
     let port_default = Program::of_version(version).port_default();
     settings.port_asked = check::port(params, "Port")?.unwrap_or(port_default);
-    // As in AWS, replicas begin without backups.
+    // As at AWS, a new read replica has automated backups turned off.
     settings.backup_retention_days = 0;
     Ok(settings)
 }
@@ -159,8 +159,8 @@ pub(crate) async fn derived_settings(context: &Context<'_>, source: &Settings) -
     let params = &context.params;
     let mut settings = Settings {
         master_secret: None,
-        // The replica inherits the KMS key. It also gets the stored-only parameters in `others`; `derive` below resets those that
-        // are not inherited.
+        // The new instance inherits its source's KMS key, and the stored-only parameters in `others`. The call of `derive` below
+        // resets those parameters that are not inherited.
         recorded: Recorded {
             key: source.recorded.key.clone(),
             others: source.recorded.others.clone(),

@@ -90,7 +90,7 @@ fn with_place(
     let standby_zone = standby
         .filter(|_| settings.multi_az)
         .map(|(node, _)| node.zone());
-    // The endpoint is reported only once the instance has served.
+    // Report the DB instance's `Endpoint` only once its primary has served clients.
     let endpoint = topology.serving.map(|_| {
         let at = instance.endpoint;
         Element::new("Endpoint")
@@ -236,7 +236,7 @@ fn pending_values(instance: &Instance) -> Element {
         .field_if("DBSubnetGroupName", pending.subnet_group.as_ref())
 }
 
-/// Adds the fields that are the same for every instance.
+/// Adds the `DBInstance` XML fields that have the same value for every instance.
 fn with_fixed(element: Element) -> Element {
     let empty = ["DomainMemberships", "ProcessorFeatures"];
     element

@@ -12,7 +12,7 @@ const GP3_IOPS_FROM_GIB: u32 = 400;
 const GP3_IOPS: u32 = 3_000;
 const GP3_THROUGHPUT_MIBPS: u32 = 125;
 
-/// `StorageType`.
+/// A DB instance's `StorageType`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StorageType {
     Standard,
@@ -53,7 +53,7 @@ impl StorageType {
         matches!(self, StorageType::Gp3 | StorageType::Io1 | StorageType::Io2)
     }
 
-    /// Smallest and largest size.
+    /// The minimum and maximum `AllocatedStorage` of this storage type, in GiB.
     pub(crate) fn size_gib(self) -> (u32, u32) {
         match self {
             StorageType::Standard => (5, 3_072),
@@ -62,7 +62,7 @@ impl StorageType {
         }
     }
 
-    /// Smallest and largest IOPS figure, for the types that have one.
+    /// The minimum and maximum `Iops` of this storage type; none for types without provisioned IOPS.
     pub(crate) fn iops(self) -> Option<(u32, u32)> {
         match self {
             StorageType::Standard | StorageType::Gp2 => None,
@@ -75,7 +75,7 @@ impl StorageType {
 /// The smallest accepted gp2 size, which is less than AWS documents.
 const GP2_GIB_MIN: u32 = 5;
 
-/// The storage that a request asks for, merged with the present storage.
+/// An instance's storage settings: those that a request gives, merged with the current ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Storage {
     pub(crate) kind: StorageType,
@@ -90,7 +90,7 @@ impl Storage {
     pub(crate) fn checked(mut self) -> Result<Storage> {
         let kind = self.kind.as_str();
         let (min, max) = self.kind.size_gib();
-        // Terraform's documented examples ask for 10 GiB.
+        // Accept less gp2 storage than AWS documents, because Terraform's documented examples ask for 10 GiB.
         let least = if self.kind == StorageType::Gp2 {
             GP2_GIB_MIN
         } else {

@@ -18,7 +18,7 @@ const NEEDS_FLAG: &str =
 
 /// The target version of an instance's or cluster's upgrade.
 pub(crate) struct Target {
-    /// The target version, which some host has installed.
+    /// The engine version to upgrade to, which at least one host has installed.
     pub(crate) version: String,
     /// The version that the API reports instead of the installed target version, if they differ.
     pub(crate) reported: Option<String>,
@@ -107,7 +107,7 @@ pub(crate) fn keeps_stand_in(
     Ok(stays)
 }
 
-/// Checks that an instance can be brought to another major version, and names its parameter group from then on.
+/// Checks that a DB instance can be upgraded to the major version `to`. Returns the name of its parameter group after the upgrade.
 pub(super) async fn check_major(
     context: &Context<'_>,
     (fleet, engines): (&Fleet, &Engines),
@@ -139,7 +139,8 @@ pub(super) async fn check_major(
     }
 }
 
-/// Checks that the instance is the next to be upgraded in its replication chain.
+/// Checks that a DB instance's source and replicas allow its major upgrade to `to`: a replication chain is upgraded in a fixed
+/// order.
 fn check_line(fleet: &Fleet, stored: &Stored<Instance>, to: &str) -> Result<()> {
     let id = &stored.id;
     let replicates_pages = stored.record.program().traits().replicates_pages;
@@ -186,7 +187,7 @@ fn check_line(fleet: &Fleet, stored: &Stored<Instance>, to: &str) -> Result<()> 
     ))
 }
 
-/// Checks that the host where an instance's data lies has the version.
+/// Checks that `node`, which holds a DB instance's data, has the upgrade's target version `to` installed.
 pub(crate) async fn check_host(
     context: &Context<'_>,
     id: &str,

@@ -7,7 +7,8 @@ use crate::api::{Context, RdsError, Result};
 
 const MINUTES_MIN: u64 = 30;
 
-/// Sets the windows that a request asks for. A new resource gets the defaults for those that it leaves out.
+/// Sets the backup and maintenance windows that a request specifies. A new instance or cluster gets the default for a window that
+/// the request omits.
 pub(crate) fn change(context: &Context<'_>, settings: &mut dyn Holder) -> Result<()> {
     const NAMES: [&str; 2] = ["PreferredBackupWindow", "PreferredMaintenanceWindow"];
     let [had_backup, had_maintenance] = NAMES.map(|name| settings.member(name).concat());
@@ -30,7 +31,8 @@ pub(crate) fn change(context: &Context<'_>, settings: &mut dyn Holder) -> Result
     Ok(())
 }
 
-/// Checks both windows: their form, their length, and that they do not overlap. Gives them in lower case.
+/// Validates the format and length of the backup and maintenance windows, and checks that they do not overlap. Returns them in
+/// lower case.
 pub(crate) fn checked(backup: &str, maintenance: &str) -> Result<(String, String)> {
     let invalid = |name: &str, value: &str, form: &str| {
         format!(

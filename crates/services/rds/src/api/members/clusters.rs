@@ -1,4 +1,4 @@
-//! The parameters of requests about DB clusters and about the instances of Aurora's clusters.
+//! Tables that declare how each RDS request parameter is handled, for DB clusters and for the DB instances of Aurora clusters.
 
 use quorate_wire::members::{
     Row, Table, acted, checked, flag, moot, number, only, recorded, refused, text, words,
@@ -21,19 +21,19 @@ const INSTANCE_ACTIONS: &[(char, &str)] = &[
     ('C', "CreateDBInstance"), ('M', "ModifyDBInstance"), ('D', "DeleteDBInstance"), ('B', "RebootDBInstance"),
 ];
 
-/// The request parameters of Aurora clusters.
+/// The table that declares how each request parameter of Aurora clusters is handled.
 pub static AURORA_CLUSTERS: Table = Table::new(
     "Aurora DB clusters",
     ACTIONS,
     &[AURORA, CLUSTERS, shared::ROWS],
 );
-/// The request parameters of Multi-AZ DB clusters.
+/// The table that declares how each request parameter of Multi-AZ DB clusters is handled.
 pub static MULTI_AZ_CLUSTERS: Table = Table::new(
     "Multi-AZ DB clusters",
     ACTIONS,
     &[MULTI_AZ, instances::OF_ENGINE, CLUSTERS, shared::ROWS],
 );
-/// The request parameters of Aurora clusters' DB instances.
+/// The table that declares how each request parameter of an Aurora cluster's DB instances is handled.
 pub static AURORA_INSTANCES: Table = Table::new(
     "DB instances of an Aurora DB cluster",
     INSTANCE_ACTIONS,
@@ -63,7 +63,7 @@ const CLUSTERS: &[Row] = &[
     acted(&["DBSubnetGroupName"], SETS).in_response_as("DBSubnetGroup"),
     refused(&["DataGroupRestoreConfigurations"], "SP", "a restore has all data, so leave it out"),
     acted(&["DatabaseName"], "C").in_response(),
-    // `DatabaseName` has no effect in a restore: the databases come from the snapshot.
+    // `DatabaseName` has no effect when a cluster is restored from a snapshot: its databases come from the snapshot.
     moot(&["DatabaseName"], "S"),
     refused(&["EnableGlobalWriteForwarding"], "CM", "send writes to the global writer endpoint"),
     refused(&["EnableInternetAccessGateway", "WithExpressConfiguration"], SETS, "clients connect through the region's gateways, so leave it out"),
@@ -106,7 +106,7 @@ const AURORA: &[Row] = &[
 const MULTI_AZ: &[Row] = &[
     class("DBClusterInstanceClass"),
     refused(&["DBInstanceParameterGroupName"], "M", "use DBClusterParameterGroupName"),
-    // The cluster's DB instances are always deleted with it.
+    // `DeleteDBInstances` has no effect: a Multi-AZ DB cluster's instances are always deleted with it.
     moot(&["DeleteDBInstances"], "D"),
     refused(&["EnableHttpEndpoint"], "CM", "only Aurora has the Data API, so connect with a driver").in_response_as("HttpEndpointEnabled"),
     refused(&["GlobalClusterIdentifier"], "C", "only Aurora has global databases"),

@@ -51,7 +51,7 @@ pub(super) const ROWS: &[Row] = &[
     refused(&["NcharCharacterSetName", "TdeCredentialArn", "TdeCredentialPassword"], SETS, "it is for Oracle, so leave it out"),
     acted(&["Port"], "CRSP"),
     refused(&["ProcessorFeatures"], SETS, "choose another DBInstanceClass"),
-    // AWS uses this parameter for the instances of Aurora alone.
+    // `PromotionTier` has no effect on a standalone DB instance. AWS uses it only for the instances of Aurora clusters.
     moot(&["PromotionTier"], "CM"),
     only("ReplicaMode", "MR", &["open-read-only"], "every replica serves reads"),
     acted(&["RestoreTime", "SourceDBInstanceAutomatedBackupsArn", "SourceDbiResourceId", "TargetDBInstanceIdentifier"], "P"),
@@ -62,7 +62,7 @@ pub(super) const ROWS: &[Row] = &[
     refused(&["UpgradeStorageConfig"], "R", "there is one configuration of storage, so leave it out"),
 ];
 
-/// The request parameters that Multi-AZ DB clusters have too, as they are kept as instances.
+/// The request parameters that DB instances share with Multi-AZ DB clusters, which the catalog stores as instances.
 #[rustfmt::skip]
 pub(super) const OF_ENGINE: &[Row] = &[
     acted(&["AllocatedStorage"], SETS).in_response(),

@@ -4,7 +4,7 @@ use quorate_wire::members::{Table, acted, moot, only, recorded, refused};
 
 use super::shared::PAGE;
 
-/// The tables of request parameters that are selected by the action's name alone.
+/// The tables of request parameters for RDS's remaining actions. The action's name alone selects one of them.
 #[rustfmt::skip]
 pub static OTHERS: [Table; 14] = [
     Table::new("snapshots", &[
@@ -23,7 +23,8 @@ pub static OTHERS: [Table; 14] = [
         recorded(&["AttributeName", "ValuesToAdd", "ValuesToRemove"], "Aa"),
         // These parameters have no effect: there is only one account, which owns all snapshots and their option groups.
         moot(&["IncludePublic", "IncludeShared"], "Ll"), moot(&["CopyOptionGroup", "TagSpecifications"], "Y"),
-        // The source's ARN names its region, and the link between regions authenticates the request.
+        // `PreSignedUrl` and `SourceRegion` have no effect. The source snapshot's ARN names its region, and the link between the
+        // regions authenticates the request.
         acted(&["KmsKeyId"], "Yy"), moot(&["PreSignedUrl", "SourceRegion"], "Yy"),
         refused(&["SnapshotAvailabilityZone", "TargetCustomAvailabilityZone"], "Y", "snapshots are in the region's archive, so leave it out"),
         only("SnapshotTarget", "Y", &["region"], "snapshots are in the region's archive"),
@@ -88,7 +89,7 @@ pub static OTHERS: [Table; 14] = [
         ('G', "ModifyDBProxyTargetGroup"), ('g', "DescribeDBProxyTargetGroups"), ('g', "DescribeDBProxyTargets"),
         ('R', "RegisterDBProxyTargets"), ('R', "DeregisterDBProxyTargets"),
     ], &[&[
-        // AWS documents filters of these actions as not supported.
+        // AWS documents `Filters` as not supported for the `Describe` actions of DB proxies.
         moot(&["Filters"], "Llg"), acted(PAGE, "Llg"),
         acted(&["DBProxyName"], "CLMDclGgR"), acted(&["DBProxyEndpointName"], "clmd"), acted(&["TargetGroupName"], "GgR"), acted(&["Tags"], "Cc"),
         acted(&["EngineFamily"], "C"), acted(&["Auth", "DebugLogging", "IdleClientTimeout", "RequireTLS", "RoleArn"], "CM"), acted(&[
@@ -111,7 +112,7 @@ pub static OTHERS: [Table; 14] = [
             "TargetDBInstanceClass", "TargetDBParameterGroupName", "TargetEngineVersion",
         ], "C"),
         recorded(&["TargetIops", "TargetStorageType"], "C"),
-        // This parameter has no effect: there is only one storage layout.
+        // `UpgradeTargetStorageConfig` has no effect: Quorate has only one storage layout.
         moot(&["UpgradeTargetStorageConfig"], "C"),
         refused(&["TargetResourceConfigurations", "TargetStorageThroughput"], "C", "modify the green side once it is available"),
     ]]),
@@ -124,7 +125,7 @@ pub static OTHERS: [Table; 14] = [
         ], "M"),
         acted(&["DatabaseName", "Engine", "SourceDBClusterIdentifier", "StorageEncrypted", "Tags"], "C"), recorded(&["EngineLifecycleSupport"], "C"),
         acted(&["DbClusterIdentifier"], "R"), acted(&["TargetDbClusterIdentifier"], "SF"), acted(&["AllowDataLoss", "Switchover"], "F"),
-        // This flag has no effect, because only an empty global cluster changes its version.
+        // `AllowMajorVersionUpgrade` has no effect, because only a global cluster without members can change its version.
         moot(&["AllowMajorVersionUpgrade"], "M"),
     ]]),
     Table::new("the Data API", &[('E', "EnableHttpEndpoint"), ('E', "DisableHttpEndpoint")], &[&[acted(&["ResourceArn"], "E")]]),
@@ -141,7 +142,7 @@ pub static OTHERS: [Table; 14] = [
         ('w', "ApplyPendingMaintenanceAction"), ('V', "DescribeDBEngineVersions"), ('O', "DescribeOrderableDBInstanceOptions"),
         ('A', "DescribeCertificates"),
     ], &[&[
-        // AWS documents filters of these actions as not supported.
+        // AWS documents `Filters` as not supported for `ListTagsForResource`, `DescribeEvents` and `DescribeEventCategories`.
         moot(&["Filters"], "tEe"), acted(PAGE, "FEWVOA"),
         acted(&["ResourceName"], "TUt"), acted(&["Tags"], "T"), acted(&["TagKeys"], "U"),
         acted(&["DBInstanceIdentifier"], "Ff"), acted(&["FileLastWritten", "FileSize", "FilenameContains"], "F"), acted(&[

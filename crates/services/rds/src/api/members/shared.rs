@@ -11,7 +11,7 @@ use crate::offerings::find_class;
 
 /// The one-letter codes of the actions that create or modify a resource.
 pub(super) const SETS: &str = "CMRSP";
-/// The request parameters of every action that lists something.
+/// The filter and pagination parameters that every listing action of RDS accepts.
 pub(super) const PAGE: &[&str] = &["Filters", "Marker", "MaxRecords"];
 pub(super) const MONITORING_INTERVALS: &[&str] = &["0", "1", "5", "10", "15", "30", "60"];
 pub(super) const INSIGHTS_MODES: &[&str] = &["standard", "advanced"];

@@ -23,7 +23,7 @@ pub(crate) struct FoundGroup<G> {
     pub(crate) name: String,
     pub(crate) family: String,
     pub(crate) description: String,
-    /// None for a default group.
+    /// The parameter group's catalog record; none for a default group, which is not stored.
     pub(crate) stored: Option<Stored<G>>,
 }
 
@@ -159,7 +159,7 @@ pub(crate) async fn delete<G: GroupKind>(context: &Context<'_>) -> Reply {
     Ok(Vec::new())
 }
 
-/// The group with this name.
+/// Looks up a DB parameter group or cluster parameter group by name, including the default groups.
 pub(crate) async fn find<G: GroupKind>(context: &Context<'_>, name: &str) -> Result<FoundGroup<G>> {
     let id = name.to_ascii_lowercase();
     if let Some(family) = id.strip_prefix(DEFAULT_PREFIX) {
@@ -172,7 +172,7 @@ pub(crate) async fn find<G: GroupKind>(context: &Context<'_>, name: &str) -> Res
     stored.map(FoundGroup::of).ok_or_else(|| G::not_found(name))
 }
 
-/// Refuses families that no host can run.
+/// Refuses a parameter group family for which no host of the region has an engine.
 pub(super) fn check_family<G: GroupKind>(engines: &Engines, family: &str) -> Result<()> {
     let known = G::families(engines);
     if known.contains(&engines.running_family(family)) {

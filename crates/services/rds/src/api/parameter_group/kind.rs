@@ -1,4 +1,4 @@
-//! The two kinds of parameter groups, and what tells them apart.
+//! The differences between DB parameter groups and DB cluster parameter groups, behind one trait.
 
 use quorate_control::Record;
 
@@ -19,24 +19,24 @@ pub(crate) trait GroupKind: Record {
     const ARN: &'static str;
     /// The resource type in this kind of group's ARNs.
     const IN_ARN: &'static str;
-    /// The text that follows `parameter group family` in messages.
+    /// The text that follows the words `parameter group family` in error messages about this kind of group.
     const OF: &'static str;
-    /// This kind's name in a default group's description, as in `Default WORDS for postgres15`.
+    /// This kind of group's name in the description of a default group. It replaces `WORDS` in `Default WORDS for postgres15`.
     const WORDS: &'static str;
 
-    /// The record of a group.
+    /// Wraps a parameter group in this kind's catalog record.
     fn new(group: ParameterGroup) -> Self;
 
-    /// The group in the record.
+    /// The parameter group that this catalog record wraps.
     fn group(&self) -> &ParameterGroup;
 
-    /// The families that hosts can run.
+    /// The parameter group families of this kind whose engines some host can run.
     fn families(engines: &Engines) -> Vec<String>;
 
     /// The error for a group that does not exist.
     fn not_found(name: &str) -> RdsError;
 
-    /// Why a group cannot be deleted, if something uses it.
+    /// Why the parameter group `name` cannot be deleted; none if nothing uses it.
     fn in_use(
         context: &Context<'_>,
         name: &str,

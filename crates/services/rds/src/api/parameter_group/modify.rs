@@ -1,4 +1,4 @@
-//! Groups are changed: parameters are set, and unset.
+//! Modifies and resets the parameters of DB parameter groups and DB cluster parameter groups.
 
 use std::collections::BTreeMap;
 
@@ -15,16 +15,16 @@ use crate::events::parameter_group_event;
 use crate::model::{ApplyMethod, ParameterContext, ParameterSetting, ParameterSpec};
 use crate::parameters::without_effect_event;
 
-/// How many parameters one call may change.
+/// The most parameters that one call may change in a parameter group.
 const PARAMETERS_MAX: usize = 20;
 
-/// The change that a request makes to a group's settings.
+/// The change that a modify or reset request makes to a parameter group.
 enum SettingsEdit<'a> {
-    /// Sets these parameters.
+    /// Sets these parameters of the parameter group to the request's values.
     Set(Vec<Params<'a>>),
-    /// Unsets these parameters.
+    /// Resets these parameters of the parameter group to their defaults.
     Unset(Vec<Params<'a>>),
-    /// Unsets all parameters of the group.
+    /// Resets all parameters of the parameter group to their defaults.
     Clear,
 }
 
@@ -39,7 +39,7 @@ pub(crate) async fn reset<G: GroupKind>(context: &Context<'_>) -> Reply {
 }
 
 impl<'a> SettingsEdit<'a> {
-    /// Reads a request to modify a group.
+    /// Parses a `ModifyDBParameterGroup` or `ModifyDBClusterParameterGroup` request.
     fn of_modify(context: &Context<'a>) -> Result<SettingsEdit<'a>> {
         let given = parameters(context)?;
         if given.is_empty() {
@@ -48,7 +48,7 @@ impl<'a> SettingsEdit<'a> {
         Ok(SettingsEdit::Set(given))
     }
 
-    /// Reads a request to reset a group.
+    /// Parses a `ResetDBParameterGroup` or `ResetDBClusterParameterGroup` request.
     fn of_reset(context: &Context<'a>) -> Result<SettingsEdit<'a>> {
         let given = parameters(context)?;
         let all = context.params.boolean("ResetAllParameters")?;
@@ -64,7 +64,7 @@ impl<'a> SettingsEdit<'a> {
         }
     }
 
-    /// Makes the edit, or says which parameter or value is wrong.
+    /// Applies the change to a parameter group's `settings`. The error names the invalid parameter or value.
     fn apply(
         &self,
         specs: &FamilySpecs,

@@ -1,4 +1,4 @@
-//! The parameters of a family, with their values in a group.
+//! Describes the engine parameters of a parameter group family, with their values in one parameter group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ type Settings = BTreeMap<String, ParameterSetting>;
 
 const SOURCES: [&str; 3] = ["user", "system", "engine-default"];
 
-/// One parameter with its value in a group.
+/// One engine parameter, with its value in a parameter group.
 struct Parameter<'a> {
     name: &'a str,
     /// The parameter's specification; none for a parameter that only AWS has.

@@ -18,13 +18,13 @@ use crate::offerings::{
 pub(super) const PRELOAD_PARAMETERS: [&str; 2] =
     ["shared_preload_libraries", "session_preload_libraries"];
 
-/// The parameters of a family.
+/// The specifications of all parameters in one RDS parameter group family.
 pub(super) struct FamilySpecs {
     /// The newest installed engine version of this parameter group family.
     pub(super) version: String,
     /// The parameters' specifications, by lower-case name.
     pub(super) specs: BTreeMap<String, ParameterSpec>,
-    /// The zones whose hosts lack a library.
+    /// For each shared library that some hosts lack, the zones of those hosts.
     pub(super) missing_libraries: BTreeMap<String, BTreeSet<ZoneName>>,
     /// Whether all nodes run a release that omits parameters marked as ignored from an engine's configuration.
     pub(super) can_ignore: bool,
@@ -79,7 +79,7 @@ impl FamilySpecs {
         Program::of_version(&self.version)
     }
 
-    /// The parameter of a name in lower case. MySQL takes hyphens and underscores alike.
+    /// Looks up a parameter's specification by its lower-case name. For MySQL, a hyphen in the name also matches an underscore.
     pub(super) fn find(&self, name: &str) -> Option<&ParameterSpec> {
         let other = || {
             self.specs
@@ -186,7 +186,7 @@ fn missing_libraries(
     missing
 }
 
-/// `AllowedValues`.
+/// Formats a parameter's `AllowedValues` for API responses: a range, or a comma-separated list.
 pub(super) fn allowed_values(spec: &ParameterSpec) -> Option<String> {
     match &spec.range {
         _ if spec.data_type == "bool" => Some(String::from("0,1")),

@@ -53,8 +53,8 @@ impl Facts {
         }
     }
 
-    /// The IAM condition keys that the request implies. Engine, name and encryption come from the resource or its source, if one
-    /// exists.
+    /// The IAM condition keys of the instance or cluster that the request asks for. The engine, database name and encryption come
+    /// from `known`, the existing resource or its source, if there is one.
     pub(super) fn requested(context: &Context<'_>, known: Option<Facts>) -> Result<Facts> {
         let action = context.request.action;
         let params = &context.params;

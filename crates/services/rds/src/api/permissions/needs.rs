@@ -21,16 +21,16 @@ use crate::proxies::Proxy;
 
 const RESOURCES_MAX: usize = 16;
 
-/// The permissions that one request needs, while they are collected.
+/// Collects the IAM permissions that one RDS request needs.
 struct Gathered<'a> {
     context: &'a Context<'a>,
     action: Op,
     depth: Depth,
     /// The permissions for RDS's own actions, and for the IAM roles that are passed to it.
     own: Vec<Need>,
-    /// The permissions for the calls that RDS makes to other services for this request.
+    /// The IAM permissions for the calls that RDS makes to other services on the caller's behalf, for this request.
     steps: Vec<Need>,
-    /// The condition keys of the first named instance, cluster or snapshot that exists.
+    /// The IAM condition keys of the first DB instance, cluster or snapshot that the request names and that exists.
     facts: Option<Facts>,
 }
 
@@ -60,8 +60,8 @@ pub(crate) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
             .iter()
             .any(|(used, _)| matches!(used, Use::Source(_) | Use::Backups))
     {
-        // This read brings the catalog view up to date. Otherwise the handler could find a resource that this permission check has
-        // missed.
+        // Make a quorum read, only to bring the local catalog view up to date. Otherwise the request's handler could find a
+        // resource that this permission check has missed.
         context.read::<Instance>("").await?;
     }
     let mut gathered = Gathered {
@@ -119,7 +119,8 @@ impl Gathered<'_> {
                 ..self.here(arn.resource)
             });
         }
-        // The ARNs of proxies have generated ids. One that does not exist yet has `*`, as at AWS.
+        // The ARNs of DB proxies and their parts have generated ids instead of names. For one that does not exist yet, the id is
+        // `*`, as at AWS.
         let proxies = self.context.catalog().view().table::<Proxy>()?;
         let id = match kind {
             Kind::Proxy => proxies.get(&id).map(|it| &it.record.resource_id),
@@ -151,7 +152,8 @@ impl Gathered<'_> {
         if arn.region != self.context.region.name {
             self.own.push(match lookup {
                 Lookup::Data => need.in_resource_region().via("rds").looked_up(lookup),
-                // Use the cached tags of the source: stopping replication must be possible even if the source's region is lost.
+                // Use this region's cached copy of the source instance's tags. Stopping cross-region replication must be
+                // authorizable even if the source's region is lost.
                 Lookup::Resource => {
                     let followed = view.find(|it: &Following| {
                         it.region == arn.region && kind_and_id(&arn) == Some((Kind::Db, &it.name))
@@ -181,8 +183,8 @@ impl Gathered<'_> {
         Ok(())
     }
 
-    /// Adds the permissions on automated backups. The named ARN needs an Allow; a Deny applies on the backups' ARN and on their
-    /// source's.
+    /// Adds the IAM permissions that the request needs on automated backups. The ARN that the request names needs an Allow. A Deny
+    /// on the backups' own ARN, or on their source database's, also refuses the request.
     fn add_backups(&mut self, name: &str) -> Result<()> {
         let view = self.context.catalog().view();
         let Some(backups) = Backups::find(view, name)? else {
@@ -308,7 +310,8 @@ impl Gathered<'_> {
                     .add(self.action, Kind::Cluster, &primary, Lookup::Data)
                     .await;
             }
-            // The primary's region may be lost, so it is not asked for tags.
+            // In a failover with `AllowDataLoss`, the old primary's region may be lost. So do not ask it for the primary cluster's
+            // tags.
             Op::FailoverGlobalCluster if context.params.flag(m::AllowDataLoss)? => {
                 self.add(self.action, Kind::Cluster, &primary, Lookup::Resource)
                     .await?
@@ -324,7 +327,8 @@ impl Gathered<'_> {
         Ok(())
     }
 
-    /// Adds the permission on a global cluster's member. Its region is asked only if the caller's policies may read tags.
+    /// Adds the IAM permission that the request needs on a global cluster's member cluster. If that is in another region, its tags
+    /// are fetched only if the caller's policies may test them.
     async fn add_member(&mut self, name: &str) -> Result<()> {
         let arn = self.locate(Kind::Cluster, name)?;
         if arn.region == self.context.region.name {
@@ -341,8 +345,8 @@ impl Gathered<'_> {
         Ok(())
     }
 
-    /// Adds Deny checks on a blue/green deployment's two databases. A switchover renames both, and `DeleteTarget` deletes the green
-    /// one. A Deny of these implied actions refuses the request.
+    /// Adds IAM checks on a blue/green deployment's two databases, which only an explicit Deny fails. A switchover implies
+    /// modifying both databases, since it renames them. A deletion with `DeleteTarget` implies deleting the green one.
     async fn add_sides(&mut self) -> Result<()> {
         let context = self.context;
         let (of_instance, of_cluster, changes_blue) = match self.action {

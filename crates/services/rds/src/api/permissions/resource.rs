@@ -98,7 +98,7 @@ impl Resource {
 
 /// The automated backups of one instance or cluster.
 pub(super) struct Backups {
-    /// The last part of the backups' ARN.
+    /// The last part of the automated backups' own ARN, as opposed to that of their source database.
     pub(super) own: String,
     /// The kind and name of the backups' source instance or cluster, which may be deleted.
     pub(super) source: (Kind, String),

@@ -1,11 +1,11 @@
-//! The request parameters that name each action's resources.
+//! For each RDS action, the request parameters that name the resources on which IAM must authorize it.
 
 use quorate_wire::access::keys::{KeyPrefix, rds};
 use quorate_wire::query_rules::Rule;
 
 use crate::api::model::{Op, member as m};
 
-/// The kinds of resources that ARNs have.
+/// The kinds of RDS resource that an ARN can name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Db,
@@ -97,13 +97,13 @@ pub(super) enum Use {
     Source(Kind),
     /// The resource is created as a side effect, which needs permission for this other action.
     Creates(Kind, Op),
-    /// Automated backups, by their ARN or by a resource id.
+    /// The request parameter names automated backups, by their ARN or by a resource id.
     Backups,
     /// A global cluster, whose ARN has no region.
     Global,
     /// A cluster of a global cluster, in any region.
     GlobalMember,
-    /// A role that is passed to RDS.
+    /// The request parameter names an IAM role that is passed to RDS.
     Role,
 }
 

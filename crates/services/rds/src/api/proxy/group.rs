@@ -69,7 +69,7 @@ fn apply(params: &Params<'_>, group: &mut TargetGroup) -> Result<()> {
         0..=group.max_connections_percent,
     )?;
     group.max_idle_percent = idle.unwrap_or(group.max_idle_percent);
-    // Terraform allows an hour, although AWS documents five minutes.
+    // Accept a `ConnectionBorrowTimeout` of up to an hour, as Terraform does. AWS documents a maximum of five minutes.
     group.borrow_timeout_s = number(
         params,
         "ConnectionPoolConfig.ConnectionBorrowTimeout",

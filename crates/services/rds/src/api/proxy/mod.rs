@@ -1,4 +1,5 @@
-//! The actions on DB proxies. Gateways follow the records at once, so nothing is ever `creating` or `modifying`.
+//! The RDS API actions on DB proxies. Gateways apply a proxy's catalog record at once, so its status is never `creating` or
+//! `modifying`.
 
 pub(crate) mod endpoint;
 pub(crate) mod group;

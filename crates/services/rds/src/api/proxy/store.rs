@@ -26,7 +26,8 @@ pub(super) async fn select(context: &Context<'_>) -> Result<Vec<Stored<Proxy>>> 
     }
 }
 
-/// Creates, changes, renames or deletes a proxy.
+/// Commits the creation, change, renaming or deletion of a DB proxy. `before` is none for a creation, and `after` is none for a
+/// deletion.
 pub(super) async fn write(
     context: &Context<'_>,
     before: Option<&Stored<Proxy>>,

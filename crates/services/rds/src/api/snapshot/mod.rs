@@ -1,4 +1,4 @@
-//! Snapshots of DB instances: asked for, described, copied, shared, restored, deleted.
+//! RDS's API actions that create, describe, copy, share, restore and delete DB snapshots.
 
 mod copy;
 mod create;

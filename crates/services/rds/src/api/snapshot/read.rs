@@ -8,7 +8,7 @@ use crate::api::{Context, RdsError, Result, identifier};
 use crate::clusters::model::ClusterSnapshot;
 use crate::model::{Snapshot, SnapshotStatus, id_of_cluster};
 
-/// The id of the snapshot that a request means: by a name in any case, or by the ARN of a snapshot of this region.
+/// The catalog id of the snapshot that a request names, either by its case-insensitive identifier or by its ARN in this region.
 pub(super) fn id_of(context: &Context<'_>, name: &str) -> String {
     let kind = if context.of_cluster {
         "cluster-snapshot:"
@@ -22,7 +22,8 @@ pub(super) fn id_of(context: &Context<'_>, name: &str) -> String {
 pub(crate) async fn find(context: &Context<'_>, name: &str) -> Result<Stored<Snapshot>> {
     let mut stored: Option<Stored<Snapshot>> = context.read(&id_of(context, name)).await?;
     if stored.is_none() && context.of_cluster {
-        // Also look for an instance's snapshot, from which a Multi-AZ DB cluster can be restored.
+        // The request is about a Multi-AZ DB cluster, and no cluster snapshot has this name. Also try a DB instance's snapshot,
+        // from which such a cluster can be restored.
         stored = context
             .read(&id_of_kind(context, "snapshot:", name))
             .await?;

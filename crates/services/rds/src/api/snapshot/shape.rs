@@ -16,7 +16,8 @@ pub(super) fn snapshot(context: &Context<'_>, id: &str, snapshot: &Snapshot) -> 
     with_status(context, id, snapshot, snapshot.status.as_str())
 }
 
-/// A snapshot's XML element, with this status string. A Multi-AZ DB cluster's snapshot keeps its usual status.
+/// Builds a snapshot's `DBSnapshot` XML element with the given `status`. For a Multi-AZ DB cluster's snapshot, `status` is ignored
+/// and its usual status is reported.
 pub(super) fn with_status(
     context: &Context<'_>,
     id: &str,
@@ -83,7 +84,7 @@ pub(crate) fn snapshot_fields(
         .chain(source_fields(context, settings))
 }
 
-/// The settings of its source that a snapshot or an automated backup shows.
+/// The XML fields in which a snapshot or an automated backup reports its source instance's settings.
 pub(crate) fn source_fields(context: &Context<'_>, settings: &Settings) -> [Element; 9] {
     let license = Program::of_version(&settings.engine_version).license();
     let takes_tokens = settings.iam_authentication;

@@ -95,7 +95,7 @@ impl Scene {
         [self.access("shop").await, self.access(&self.green).await]
     }
 
-    /// The port of the server that applications reach.
+    /// The port of the database server to which the endpoint of the test instance `shop` routes.
     fn served_by(&self) -> Option<u16> {
         let endpoint = self
             .world

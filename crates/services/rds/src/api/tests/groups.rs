@@ -1,4 +1,4 @@
-//! Parameter groups, subnet groups, tags.
+//! Tests of RDS's API actions on parameter groups, subnet groups and tags.
 
 use super::world::World;
 use crate::model::ParameterGroup;

@@ -1,4 +1,4 @@
-//! Creation, description, lifecycle.
+//! Tests of RDS's API actions that create and describe DB instances, and change their lifecycle state.
 
 use quorate_control::Endpoint;
 

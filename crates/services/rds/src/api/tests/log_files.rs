@@ -129,7 +129,7 @@ async fn a_file_is_read_from_the_beginning_from_the_end_and_from_a_marker() {
         read(&format!("&Marker={end}")).await,
         (String::new(), "false".into(), end.clone())
     );
-    // After a failover, reading starts at the beginning of the new primary's log.
+    // After a failover, a marker from the old primary's log must lead to the beginning of the new primary's log.
     world
         .write_log("us-east-1b-1", EngineLog::SlowQuery, "d\ne\n")
         .await;

@@ -1,4 +1,4 @@
-//! The service driven through calls, on a catalog in memory.
+//! Tests of the RDS service through its API calls, on an in-memory catalog.
 
 mod blue_green;
 mod groups;

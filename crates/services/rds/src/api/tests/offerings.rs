@@ -1,4 +1,4 @@
-//! Engine versions, orderable options, events.
+//! Tests of the RDS API's listings of engine versions, orderable options and events.
 
 use quorate_base::UnixMillis;
 use quorate_control::Txn;

@@ -1,4 +1,4 @@
-//! Read replicas: creation, limits, promotion.
+//! Tests of the RDS API for read replicas: creation, limits and promotion.
 
 use super::world::World;
 use crate::model::Order;

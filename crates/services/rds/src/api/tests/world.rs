@@ -99,7 +99,7 @@ impl Node {
         }
     }
 
-    /// All elements that a path of names leads to, from anywhere below this one.
+    /// Finds all XML elements that match a slash-separated `path` of names. The path may start at any depth below this element.
     pub(crate) fn all(&self, path: &str) -> Vec<&Node> {
         let (first, rest) = path
             .split_once('/')
@@ -135,13 +135,13 @@ impl Node {
             .collect()
     }
 
-    /// The text of the first element that the path leads to.
+    /// The text of the first XML element that matches `path`.
     pub(crate) fn text(&self, path: &str) -> Option<&str> {
         self.texts(path).first().copied()
     }
 }
 
-/// The service with its catalog.
+/// The test fixture: the RDS service, its in-memory catalog, and mock nodes.
 pub(crate) struct World {
     pub(crate) service: RdsService,
     pub(crate) catalog: Catalog,
@@ -210,7 +210,7 @@ impl World {
         World::with_versions(&["15.17", "15.18", "16.9"]).await
     }
 
-    /// Status and document of the answer to a call.
+    /// Calls the RDS API in `region`, and returns the response's HTTP status and parsed XML.
     pub(crate) async fn call_in(&self, region: &str, body: &str) -> (u16, Node) {
         let call = Call {
             region: region.parse().unwrap(),
@@ -235,7 +235,7 @@ impl World {
         node
     }
 
-    /// Status, code and message of the answer to a call that is refused.
+    /// Makes an RDS call that must fail, and returns its HTTP status, error code and message.
     pub(crate) async fn refused(&self, body: &str) -> (u16, String, String) {
         let (status, node) = self.call_in("us-east-1", body).await;
         assert_ne!(status, 200, "{body}");
@@ -247,7 +247,7 @@ impl World {
         self.catalog.read(id).await.unwrap().unwrap().record
     }
 
-    /// Creates an instance and does what the controller would: it becomes available.
+    /// Creates a DB instance, and updates its record as the controller would, so that it is available.
     pub(crate) async fn available(&self, id: &str, more: &str) {
         self.ok(&format!("{CREATE}{id}{more}")).await;
         self.settle(id).await;

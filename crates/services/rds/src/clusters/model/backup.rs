@@ -14,16 +14,17 @@ use crate::clusters::model::{Attempt, ClusterRestore, ClusterTrials};
 /// are gone.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterBackup {
-    /// The current or last archiving attempt.
+    /// The current or last attempt of an agent to archive the volume's log.
     pub archiver: Option<Attempt>,
     /// The gapless stretches of archived log, oldest first. There is a gap between any two.
     pub chains: Vec<LogChain>,
     /// Archive folders that are no longer needed, and await deletion.
     pub going: BTreeSet<String>,
-    /// The trial restores that verify this backup.
+    /// The state of the trial restores, which periodically verify that this backup can be restored.
     #[serde(default, skip_serializing_if = "ClusterTrials::is_none")]
     pub trials: ClusterTrials,
-    /// The backup of a volume that was lost, until the present volume has one.
+    /// If the cluster's volume was lost and recovered from the archive: the lost volume's backup. It is kept until the new volume
+    /// has a backup of its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub former: Option<FormerBackup>,
 }
@@ -31,11 +32,11 @@ pub struct ClusterBackup {
 /// The backup of a lost volume. It stands apart from the current log chains, because the new volume counts its LSNs anew.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormerBackup {
-    /// The point in time to which the cluster was recovered.
+    /// The point in time to which the cluster was restored after its volume was lost.
     pub at: UnixMillis,
     /// The plan of the restore to the point in time that the cluster was recovered to.
     pub restore: ClusterRestore,
-    /// The archive folders of the lost volume's log.
+    /// The archive folders that hold the log of the cluster's lost volume.
     pub folders: BTreeSet<String>,
 }
 

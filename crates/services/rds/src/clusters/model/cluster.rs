@@ -39,26 +39,26 @@ pub struct Cluster {
     pub resource_id: String,
     /// When CreateDBCluster was answered.
     pub created_at: UnixMillis,
-    /// The settings in effect.
+    /// The cluster's settings that are in effect.
     pub settings: ClusterSettings,
-    /// Accepted changes that wait for the controller.
+    /// The modifications of the cluster that the API has accepted, and the controller has yet to apply.
     pub pending: PendingClusterChanges,
     /// The operation that the user last requested, until it is carried out.
     pub order: Option<ClusterOrder>,
     /// Whether the cluster's engines should be running, stopped or deleted.
     pub desired: Desired,
-    /// `Status`.
+    /// The cluster's `Status` in the API.
     pub status: ClusterStatus,
     /// An explanation of the cluster's problem, if its status alone does not tell.
     pub status_detail: Option<String>,
-    /// The ports of its endpoints.
+    /// The addresses of the cluster's writer, reader and custom endpoints.
     pub endpoints: ClusterEndpoints,
     /// Tags.
     pub tags: Vec<Tag>,
     /// The epoch at which the writer opens the volume; 1 at creation.
     pub epoch: Epoch,
-    /// The last epoch at which the volume was opened for writing, recorded beforehand, so that it is never opened twice at the
-    /// same epoch.
+    /// The last epoch at which a writer opened the cluster's volume. It is recorded before the opening, so that the volume is never
+    /// opened twice at one epoch.
     #[serde(default)]
     pub opened: Option<Epoch>,
     /// The member that writes, by its DB instance identifier. None until the controller has chosen one.
@@ -69,7 +69,7 @@ pub struct Cluster {
     /// chosen meanwhile, and readers keep serving from their snapshots of the volume.
     #[serde(default)]
     pub unwritable: Option<GroupIndex>,
-    /// The change of writer under way, from decision to the first report of the new writer.
+    /// The cluster's failover in progress. It is set from the decision until the new writer's first report.
     pub failover: Option<ClusterFailover>,
     /// Whether the volume has been initialized with an engine's files (`mkfs`, `initdb`, roles).
     pub created: bool,
@@ -92,7 +92,7 @@ pub struct Cluster {
     /// the volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unrepeatable_at: Option<UnixMillis>,
-    /// Upgrades to other major versions.
+    /// The cluster's current and past major version upgrades.
     #[serde(default, skip_serializing_if = "ClusterUpgrades::is_none")]
     pub upgrades: ClusterUpgrades,
     /// Set while the cluster is stopped because its KMS key is not enabled.
@@ -124,12 +124,12 @@ pub struct ClusterEndpoints {
     pub custom: BTreeMap<String, CustomEndpoint>,
 }
 
-/// A one-off operation that a user ordered.
+/// A one-off operation that a user requested on an Aurora cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClusterOrder {
-    /// `FailoverDBCluster`.
+    /// A failover that a user requested with `FailoverDBCluster`.
     Failover {
-        /// `TargetDBInstanceIdentifier`; the best reader where none is named.
+        /// The reader to promote, from `TargetDBInstanceIdentifier`. If none is named, the controller chooses the best reader.
         to: Option<String>,
     },
 }
@@ -145,7 +145,7 @@ pub struct ReplicationSource {
     pub promoted: bool,
 }
 
-/// A change of writer under way.
+/// An Aurora cluster's failover in progress: its writer is being replaced or restarted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterFailover {
     /// The previous writer. It is the new writer itself if that was restarted or moved to another node.
@@ -157,7 +157,7 @@ pub struct ClusterFailover {
 }
 
 impl Cluster {
-    /// Its status as users see it.
+    /// The cluster's status as the API reports it, which also reflects a disabled KMS key.
     #[must_use]
     pub fn reported_status(&self) -> &'static str {
         KeyLock::status(self.key_lock, self.status.as_str())
@@ -231,13 +231,13 @@ impl Cluster {
         self.global.as_ref()?.demotion.as_ref()
     }
 
-    /// The writer's member.
+    /// The record of the DB instance that is the cluster's writer, if it has one.
     #[must_use]
     pub fn writer_member(&self) -> Option<&ClusterMember> {
         self.members.get(self.writer.as_ref()?)
     }
 
-    /// Whether this member writes.
+    /// Whether the DB instance with this identifier is the cluster's writer.
     #[must_use]
     pub fn is_writer(&self, member: &str) -> bool {
         self.writer.as_deref() == Some(member)
@@ -262,7 +262,8 @@ impl Cluster {
         group.unwrap_or(&self.resource_id).clone()
     }
 
-    /// The `resource_id` of the cluster that the writer follows; none where it takes writes itself.
+    /// The `resource_id` of the source that this replica cluster's writer replicates from. None if the cluster is not a replica, or
+    /// has been promoted.
     #[must_use]
     pub fn followed(&self) -> Option<&str> {
         let source = self.replicates.as_ref().filter(|source| !source.promoted)?;
@@ -287,7 +288,7 @@ impl Cluster {
         self.credentials_applied.as_deref() == Some(CREDENTIALS_OF_SOURCE)
     }
 
-    /// The cluster's status detail about this member.
+    /// The cluster's `status_detail`, if it is about the DB instance `member`, without that instance's name.
     #[must_use]
     pub fn detail_of(&self, member: &str) -> Option<&str> {
         let detail = self.status_detail.as_deref()?;
@@ -299,7 +300,7 @@ impl Cluster {
         self.members.iter().filter(|(id, _)| !self.is_writer(id))
     }
 
-    /// Whether a member's engine runs, as writer or as reader, at the current epoch.
+    /// Whether the engine of this DB instance of the cluster runs at the cluster's current epoch, as writer or as reader.
     #[must_use]
     pub fn runs(&self, member: &ClusterMember) -> bool {
         member.runs_at(self.epoch)

@@ -1,4 +1,4 @@
-//! Custom endpoints of a cluster.
+//! The catalog records of an Aurora cluster's custom endpoints.
 
 use std::collections::BTreeSet;
 
@@ -12,9 +12,9 @@ use crate::model::Tag;
 /// A custom endpoint. Its identifier is unique in the region: the endpoint's record in the catalog keeps it so.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomEndpoint {
-    /// `DBClusterEndpointResourceIdentifier`.
+    /// The custom endpoint's `DBClusterEndpointResourceIdentifier`.
     pub resource_id: String,
-    /// When it was made.
+    /// When the custom endpoint was created.
     pub created_at: UnixMillis,
     /// Which kind of members the endpoint may route to.
     pub kind: CustomEndpointKind,
@@ -23,17 +23,17 @@ pub struct CustomEndpoint {
     /// The endpoint's address.
     #[serde(rename = "port")]
     pub at: EndpointAddress,
-    /// Tags.
+    /// The custom endpoint's tags.
     pub tags: Vec<Tag>,
 }
 
-/// `CustomEndpointType`.
+/// The kind of DB instances that a custom endpoint routes to: the API's `CustomEndpointType`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum CustomEndpointKind {
     /// Readers only: a member that becomes the writer drops out while it writes.
     Reader,
-    /// Writer and readers.
+    /// The custom endpoint may route to the writer as well as to readers.
     Any,
 }
 
@@ -51,7 +51,7 @@ impl CustomEndpointKind {
 /// `StaticMembers` or `ExcludedMembers`: never both, as AWS has it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CustomEndpointMembers {
-    /// These members alone.
+    /// The custom endpoint routes only to the DB instances with these identifiers.
     Static(BTreeSet<String>),
     /// All members of the cluster except these, including members added later.
     AllBut(BTreeSet<String>),

@@ -11,11 +11,11 @@ use crate::model::Contact;
 /// The source of a replica cluster, in another region. Id in the catalog: the replica's resource id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterFollowing {
-    /// The source's region.
+    /// The region of the source cluster that this replica cluster replicates from.
     pub region: RegionName,
-    /// The source's record, as of the last poll of its region.
+    /// A copy of the source cluster's record, as of the last poll of its region.
     pub source: Cluster,
-    /// Whether the source can currently be replicated from.
+    /// Whether this region can currently reach the source cluster and replicate from it.
     pub contact: Contact,
 }
 

@@ -21,7 +21,7 @@ pub struct ClusterMember {
     pub class: String,
     /// `PromotionTier`, 0 to 15: the lowest is promoted first.
     pub promotion_tier: u8,
-    /// The zone that was asked for, if any.
+    /// The Availability Zone that the user requested for this DB instance, if any.
     pub zone: Option<ZoneName>,
     /// Name of the DB parameter group.
     pub parameter_group: String,
@@ -54,12 +54,12 @@ pub struct ClusterMember {
     pub incarnation: u32,
     /// When the controller placed the member on a node, or its state last changed.
     pub since: UnixMillis,
-    /// The port of its own endpoint, for the life of the member.
+    /// The address of the DB instance's own endpoint.
     #[serde(rename = "endpoint_port")]
     pub endpoint: EndpointAddress,
     /// Tags.
     pub tags: Vec<Tag>,
-    /// The status of applying its parameter groups to the engine.
+    /// The status of applying the cluster's and the instance's parameter groups to this instance's engine.
     pub parameters_applied: ParametersApplied,
     /// The settings that are only stored, and have no effect.
     #[serde(default)]
@@ -130,7 +130,7 @@ impl ClusterMember {
         }
     }
 
-    /// Whether its engine runs at this epoch, as far as the catalog knows.
+    /// Whether this DB instance's engine runs at this epoch of its cluster, according to the catalog.
     #[must_use]
     pub fn runs_at(&self, epoch: Epoch) -> bool {
         self.state == MemberState::Running
@@ -144,7 +144,7 @@ impl ClusterMember {
 /// Written with the member; keeps the identifier from being given twice, since instances and members share one namespace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberName {
-    /// The cluster's resource id.
+    /// The resource id of the cluster that has the DB instance with this identifier.
     pub cluster: String,
 }
 

@@ -1,4 +1,4 @@
-//! A cluster's part in a global cluster.
+//! A DB cluster's membership in a global cluster.
 
 use std::net::SocketAddr;
 
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct Membership {
     /// The global cluster's resource id.
     pub global: String,
-    /// The global cluster's identifier.
+    /// The `GlobalClusterIdentifier` of the global cluster that this cluster is a member of.
     pub name: String,
     /// The history of writes that this cluster's volume belongs to. Each failover of the global cluster starts a new history.
     pub history: Lineage,
@@ -26,7 +26,7 @@ pub struct Membership {
     pub demotion: Option<Demotion>,
     /// Whether the writer receives the primary's log.
     pub is_streaming: bool,
-    /// The rebuild on a new volume, while one is in progress.
+    /// The rebuild of this secondary cluster on a new volume, from a new copy of the primary, while one is in progress.
     pub rebuild: Option<Rebuild>,
 }
 
@@ -51,15 +51,15 @@ pub enum Demotion {
 /// A secondary's rebuild from a new copy of the primary.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rebuild {
-    /// The resource id of the new volume.
+    /// The resource id of the new volume on which the secondary cluster is rebuilt.
     pub resource_id: String,
-    /// The primary's region.
+    /// The region of the primary cluster that the secondary is copied from.
     pub source: RegionName,
     /// The primary cluster's history of writes, identified by the creation or failover that began it.
     pub history: Lineage,
     /// When the rebuild began.
     pub since: UnixMillis,
-    /// The snapshot that must preserve the old volume before it is replaced.
+    /// The snapshot that must preserve the secondary's old volume before the rebuild replaces that.
     pub snapshot: Option<String>,
 }
 

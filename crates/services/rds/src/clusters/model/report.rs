@@ -14,12 +14,13 @@ pub fn few_segments(group: GroupIndex) -> String {
     format!("{STORAGE_DETAIL}fewer than four segments of protection group {group} answer")
 }
 
-/// One member as its agent sees it. Key among the node's observations: `aurora/RESOURCE-ID` of the member.
+/// The status of an Aurora DB instance, as its node's agent reports it. Its key among the node's reports is `aurora/` and the
+/// instance's resource id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuroraMemberReport {
     /// The state of the mount and the engine.
     pub engine: AuroraEngineState,
-    /// The cluster's epoch at which the mount and the engine run.
+    /// The cluster epoch at which this instance's volume mount and engine run.
     pub epoch: Epoch,
     /// For the writer: whether its mount or engine has exited, and its node will not reopen the volume at `epoch`. The controller
     /// then chooses another writer, or raises the epoch.
@@ -38,15 +39,15 @@ pub struct AuroraMemberReport {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AuroraEngineState {
-    /// No mount and no process.
+    /// The volume is not mounted, and no engine runs.
     Down,
     /// The volume is being opened, recovered or mounted.
     Mounting,
-    /// Mounted; the engine starts or replays its log.
+    /// The volume is mounted, and the engine is starting or replaying its log.
     Starting,
     /// The engine runs as a reader, on a snapshot of the volume.
     Reading,
-    /// Accepts writes.
+    /// The engine runs as the cluster's writer, and accepts writes.
     Writing,
 }
 
@@ -55,14 +56,14 @@ pub enum AuroraEngineState {
 pub struct VolumeReport {
     /// The segments that lie on the node.
     pub segments: Vec<SegmentReport>,
-    /// The writer's report, on the node that writes.
+    /// The volume's status according to its writer. Only the writer's node reports it.
     pub writer: Option<WriterReport>,
 }
 
 /// The status of one segment, which is one copy of a protection group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SegmentReport {
-    /// Its protection group.
+    /// The index of the segment's protection group.
     pub group: GroupIndex,
     /// The segment's copy number in its group.
     pub copy: u32,
@@ -100,9 +101,9 @@ pub enum SegmentHealth {
 /// The progress of copying a segment's pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
-    /// Pages done.
+    /// The number of pages that the segment has copied so far.
     pub done: u64,
-    /// Pages to do in all.
+    /// The total number of pages that the segment must copy.
     pub total: u64,
 }
 
@@ -111,7 +112,7 @@ pub struct Progress {
 pub struct WriterReport {
     /// The volume epoch at which the writer writes.
     pub epoch: VolumeEpoch,
-    /// The volume complete LSN, up to which the log has no gaps.
+    /// The volume complete LSN (VCL): every log record at or below it has reached a write quorum.
     pub vcl: Lsn,
     /// The volume durable LSN: the last consistency point at or below the complete LSN. Writes up to it are acknowledged.
     pub vdl: Lsn,

@@ -1,4 +1,4 @@
-//! The restore that a cluster begins with.
+//! The record of the restore that gives a new Aurora cluster its initial data.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use crate::clusters::model::{Attempt, LogRun, SnapshotImage};
 /// A restore that fills a cluster's volume before its first writer opens it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterRestore {
-    /// The source of the data.
+    /// The snapshot, cluster or point-in-time backup from which the volume is filled.
     pub from: RestoreSource,
     /// Whether the restore's source has been initialized with an engine's files.
     pub holds_files: bool,
@@ -23,17 +23,17 @@ pub struct ClusterRestore {
     pub attempt: Option<Attempt>,
 }
 
-/// From where a cluster is restored.
+/// The source from which an Aurora cluster's volume is restored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestoreSource {
-    /// A snapshot.
+    /// The volume is restored from a DB cluster snapshot.
     Snapshot {
         /// The cluster snapshot's identifier.
         id: String,
         /// The snapshot's image in the archive.
         image: Option<SnapshotImage>,
     },
-    /// Another cluster's volume, as it is when the copy is made.
+    /// The volume is copied or cloned from another cluster's volume, in its state at the time of the copy.
     Cluster {
         /// The source cluster's identifier when the restore was requested.
         id: String,
@@ -49,7 +49,7 @@ pub enum RestoreSource {
         id: String,
         /// The source cluster's `resource_id`.
         resource_id: String,
-        /// The restore's target time.
+        /// The point in time to which the cluster is restored.
         to: UnixMillis,
         /// The identifier of the automated snapshot on top of which the log is replayed.
         base: String,

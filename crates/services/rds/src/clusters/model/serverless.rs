@@ -16,7 +16,7 @@ pub const SERVERLESS_CLASS: &str = "db.serverless";
 pub struct Capacity(pub u16);
 
 impl Capacity {
-    /// The smallest capacity of a running engine.
+    /// The smallest serverless capacity at which an engine runs: half an Aurora capacity unit.
     pub const STEP: Capacity = Capacity(1);
 
     /// The capacity in Aurora capacity units.
@@ -43,7 +43,7 @@ impl Capacity {
         self.memory_bytes() / 4
     }
 
-    /// An instance class with this capacity's size.
+    /// The instance class `db.serverless`, with the CPUs and memory of this capacity.
     #[must_use]
     pub fn class(self) -> InstanceClass {
         InstanceClass {
@@ -76,14 +76,15 @@ impl Scaling {
 /// The auto-pause state of a serverless member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Pause {
-    /// The member is paused, or about to be, and gets no new connection. Its engine has stopped once the member's `state` says so.
+    /// The serverless instance is paused, or about to be, and gets no new connections. Its engine has stopped once the instance's
+    /// `state` is `Stopped`.
     Paused,
-    /// The member is resuming, and connections wait for it.
+    /// The serverless instance is resuming from a pause, and clients' connections wait for it.
     Resuming,
 }
 
 impl ClusterMember {
-    /// Whether this serverless member is paused, or about to be.
+    /// Whether this serverless instance is paused or is being paused. Its engine may still run.
     #[must_use]
     pub fn is_paused(&self) -> bool {
         self.pause == Some(Pause::Paused)
@@ -123,7 +124,7 @@ impl Cluster {
                 .is_some_and(|member| member.promotion_tier <= 1)
     }
 
-    /// Since when the writer has been paused, so that nothing is written.
+    /// Since when the cluster's serverless writer has been paused, so that the volume does not change. None unless it is paused.
     #[must_use]
     pub fn asleep_since(&self) -> Option<UnixMillis> {
         self.writer_member()

@@ -13,7 +13,7 @@ use crate::model::{PasswordVerifier, Recorded};
 /// A cluster's settings in effect. Pending changes are in `PendingClusterChanges`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterSettings {
-    /// `aurora-postgresql` or `aurora-mysql`.
+    /// The cluster's engine: `aurora-postgresql` or `aurora-mysql`.
     pub engine: String,
     /// The engine version, as in `15.18` or `8.0.mysql_aurora.3.mariadb.10.11.19`. It names a server version that hosts have
     /// installed.
@@ -31,7 +31,7 @@ pub struct ClusterSettings {
     pub port_asked: u16,
     /// Name of the DB cluster parameter group.
     pub parameter_group: String,
-    /// Name of the subnet group.
+    /// The name of the cluster's DB subnet group.
     pub subnet_group: String,
     /// `AvailabilityZones` as requested, or all of the region's zones if the request named none.
     pub zones: Vec<ZoneName>,
@@ -43,9 +43,9 @@ pub struct ClusterSettings {
     pub maintenance_window: String,
     /// `StorageEncrypted`: recorded as asked.
     pub storage_encrypted: bool,
-    /// `StorageType`: `aurora`, or `aurora-iopt1` as asked.
+    /// The cluster's `StorageType`: `aurora`, or `aurora-iopt1` if the user requested that.
     pub storage_type: String,
-    /// `CopyTagsToSnapshot`.
+    /// Whether the cluster's snapshots get its tags, `CopyTagsToSnapshot`.
     pub copy_tags_to_snapshot: bool,
     /// `DeletionProtection`.
     pub deletion_protection: bool,
@@ -66,7 +66,7 @@ pub struct ClusterSettings {
     /// The capacity range of its serverless members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scaling: Option<Scaling>,
-    /// The settings that have no effect.
+    /// The cluster's settings that are stored and reported, but have no effect.
     #[serde(default)]
     pub recorded: Recorded,
 }
@@ -86,7 +86,7 @@ pub struct PendingClusterChanges {
     pub apply_now: bool,
     /// `MasterUserPassword`, as a verifier.
     pub master_verifier: Option<PasswordVerifier>,
-    /// `Port`: of the cluster endpoint.
+    /// The cluster endpoint's new address, for a pending change of `Port`.
     #[serde(rename = "port")]
     pub endpoint: Option<EndpointAddress>,
     /// The new addresses of the cluster's other endpoints after a port change, by id. Unlisted endpoints do not move.
@@ -94,13 +94,13 @@ pub struct PendingClusterChanges {
     pub other_endpoints: BTreeMap<String, EndpointAddress>,
     /// `NewDBClusterIdentifier`.
     pub new_id: Option<String>,
-    /// `EnableIAMDatabaseAuthentication`.
+    /// The pending `EnableIAMDatabaseAuthentication`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iam_authentication: Option<bool>,
     /// A pending major version upgrade, with its parameter groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<ClusterUpgrade>,
-    /// `EngineVersion`, of a later minor version.
+    /// The pending `EngineVersion`, if it is a minor version upgrade.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub minor_version: Option<String>,
 }

@@ -1,9 +1,11 @@
-//! Snapshots of clusters.
+//! The records of DB cluster snapshots.
 //!
 //! Invariants
-//! - `image` is set with the step to `Available`, when every object that it stands for is in the archive for good.
-//! - A copy has the image of its source: objects never change, and go with the last snapshot that has them.
-//! - A copy from another region has its own image from the start, and is `Creating` until the objects are there.
+//! - `image`, the location of the snapshot's data, is set when the status becomes `Available`. All its objects are then durably in
+//!   the archive.
+//! - A copy within a region shares its source's image. Archived objects never change, and are deleted with the last snapshot that
+//!   uses them.
+//! - A copy from another region has its own image from the start, and is `Creating` until the objects have arrived.
 
 use std::collections::BTreeSet;
 
@@ -33,10 +35,11 @@ pub struct ClusterSnapshot {
     pub settings: ClusterSettings,
     /// Whether the cluster's volume had been initialized with an engine's files. If not, the snapshot has nothing to copy.
     pub holds_files: bool,
-    /// Whether it is an automated snapshot: a base of continuous backup, subject to the cluster's retention.
+    /// Whether this is an automated snapshot. Those are the base backups for point-in-time restores, and expire with the cluster's
+    /// retention period.
     #[serde(default)]
     pub automated: bool,
-    /// Whether the cluster is deleted once this is taken.
+    /// Whether this is a final snapshot: its cluster is deleted once it has been taken.
     pub is_final: bool,
     /// When it was asked for.
     pub created_at: UnixMillis,
@@ -44,7 +47,7 @@ pub struct ClusterSnapshot {
     pub status: SnapshotStatus,
     /// The current or last attempt to take the snapshot, until it is complete.
     pub attempt: Option<Attempt>,
-    /// Its image in the archive.
+    /// The location and layout of the snapshot's data in the archive.
     pub image: Option<SnapshotImage>,
     /// The ARN of the snapshot that it is a copy of.
     pub copied_from: Option<String>,
@@ -63,9 +66,9 @@ pub struct SnapshotImage {
     pub manifest: String,
     /// Bytes of a page.
     pub page_bytes: u32,
-    /// Pages of a protection group.
+    /// The number of pages in each protection group of the volume.
     pub pages_per_group: u64,
-    /// Bytes of its pages.
+    /// The total size of the snapshot's pages, in bytes.
     pub size_bytes: u64,
     /// The LSN as of which the snapshot has the pages; none in snapshots taken by an earlier release.
     #[serde(default)]
@@ -76,7 +79,7 @@ pub struct SnapshotImage {
 }
 
 impl ClusterSnapshot {
-    /// A manual snapshot without tags, which is yet to be taken.
+    /// The initial record of a manual snapshot of this cluster. It has no tags, and is yet to be taken.
     #[must_use]
     pub fn of(id: &str, cluster: &Cluster, now: UnixMillis) -> ClusterSnapshot {
         ClusterSnapshot {

@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClusterStatus {
-    /// Its volume is being placed.
+    /// The cluster is being created: its volume's segments are being placed on nodes.
     Creating,
-    /// Nothing is under way.
+    /// The cluster is available, with no operation in progress.
     Available,
     /// A snapshot is being taken.
     BackingUp,
-    /// A change of settings is being carried out.
+    /// A change of the cluster's settings is being applied.
     Modifying,
     /// The cluster is being upgraded to another major version.
     Upgrading,
@@ -28,11 +28,11 @@ pub enum ClusterStatus {
     Renaming,
     /// Engines are being stopped on request.
     Stopping,
-    /// Stopped on request.
+    /// The cluster was stopped at a user's request.
     Stopped,
     /// Engines are being started on request.
     Starting,
-    /// Everything is being removed.
+    /// The cluster is being deleted.
     Deleting,
     /// The cluster's restore has failed, so it can only be deleted.
     IncompatibleRestore,

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
 
-/// One attempt to copy a volume's data, such as for a snapshot or a restore. The next attempt has the next number; an attempt
-/// that is over never goes on.
+/// One attempt to copy an Aurora volume's data, such as for a snapshot or a restore. An attempt that has ended is never resumed. A
+/// retry is a new attempt, with the next number.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
     /// The sequence number of this attempt to copy the volume, from 1.

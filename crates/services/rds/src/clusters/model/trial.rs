@@ -23,8 +23,8 @@ pub struct ClusterTrials {
     pub passed: Option<TrialPass>,
     /// Why the backup may be unusable, according to a trial restore. The next trial restore that passes clears it.
     pub failure: Option<String>,
-    /// The `complete_at` of the base snapshot whose trial restore failed last. Only a later snapshot satisfies the backup
-    /// schedule.
+    /// The completion time (`complete_at`) of the last base snapshot that failed a trial restore. The backup schedule then requires
+    /// a later snapshot.
     pub failed_base_at: Option<UnixMillis>,
 }
 
@@ -41,7 +41,7 @@ pub struct ClusterTrial {
     pub image: SnapshotImage,
 }
 
-/// A trial restore whose pages matched the live volume's.
+/// A successful trial restore of a cluster's backup: the rebuilt pages matched those of the live volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrialPass {
     /// When the trial restore ended.
@@ -51,7 +51,7 @@ pub struct TrialPass {
 }
 
 impl ClusterTrials {
-    /// Whether the cluster never had a trial restore.
+    /// Whether this record is empty, because the cluster has never had a trial restore.
     #[must_use]
     pub fn is_none(&self) -> bool {
         *self == ClusterTrials::default()

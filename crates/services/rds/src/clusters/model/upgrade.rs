@@ -1,4 +1,4 @@
-//! A DB cluster on its way to another major version.
+//! The catalog records of an Aurora cluster's major version upgrades.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,12 +6,12 @@ use quorate_base::Epoch;
 
 use crate::model::MajorUpgrade;
 
-/// An upgrade that was asked for.
+/// A requested major version upgrade of an Aurora cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterUpgrade {
     /// The major upgrade's target version, DB cluster parameter group and stage.
     pub major: MajorUpgrade,
-    /// The DB parameter group of all members after the upgrade; none if they keep theirs.
+    /// The DB parameter group of all of the cluster's instances after the upgrade; none if they keep their groups.
     pub member_group: Option<String>,
     /// Whether the upgrade is part of a restore into a later version. It then begins once the cluster has its first DB instance.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -21,16 +21,16 @@ pub struct ClusterUpgrade {
 /// The state of a cluster's past and current major version upgrades.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterUpgrades {
-    /// The upgrade in progress. The settings keep the old version until the data is upgraded.
+    /// The major upgrade in progress. The cluster's settings keep the old engine version until its data is upgraded.
     pub present: Option<ClusterUpgrade>,
-    /// The epoch at which the last major upgrade was committed.
+    /// The cluster's epoch at which its last major upgrade was committed.
     pub last: Option<Epoch>,
     /// Whether SQL roles and planner statistics still need updating after the last major upgrade.
     pub unfinished: bool,
 }
 
 impl ClusterUpgrades {
-    /// The upgrade that a restore has yet to finish.
+    /// The unfinished major upgrade, if it is part of a restore into a later engine version.
     #[must_use]
     pub fn of_restore(&self) -> Option<&MajorUpgrade> {
         self.present

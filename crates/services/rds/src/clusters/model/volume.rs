@@ -16,10 +16,10 @@ use quorate_volume::protocol::{
     GroupIndex, Lsn, MembershipEpoch, SegmentId, VolumeId, WRITE_QUORUM,
 };
 
-/// A volume. Id in the catalog: the resource id of its cluster.
+/// An Aurora cluster's distributed storage volume. Id in the catalog: the cluster's resource id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
-    /// Bytes of a page.
+    /// The volume's page size, in bytes.
     pub page_bytes: u32,
     /// The number of pages in each of the volume's initial protection groups.
     pub pages_per_group: u64,
@@ -48,7 +48,7 @@ pub struct VolumeOrigin {
     pub groups: Vec<OriginGroup>,
 }
 
-/// The source protection group from which a clone's initial segments are forked.
+/// The protection group of a clone's source volume from which one group of the clone forks its initial segments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OriginGroup {
     /// The source group's last record at or below the VDL.
@@ -57,7 +57,7 @@ pub struct OriginGroup {
     pub copies: BTreeMap<u32, u32>,
 }
 
-/// One protection group.
+/// One protection group of a volume: the placement of the six segments that replicate its pages.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
     /// The membership epoch: incremented by each change of `sets`, starting at 1.
@@ -76,9 +76,9 @@ pub struct Group {
 /// A segment's copy number and node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SegmentPlace {
-    /// The segment's copy number in its group.
+    /// The segment's copy number within its protection group.
     pub copy: u32,
-    /// The node that holds it.
+    /// The node that holds the segment.
     pub node: NodeId,
 }
 

@@ -24,8 +24,8 @@ pub fn archiver_attempt(
     })
 }
 
-/// Starts a new gapless range (chain) of archived log with this file. None if this archiver was superseded, or a chain is still
-/// open.
+/// Returns the cluster's backup record with a new gapless range (chain) of archived log, which begins with this file. None if the
+/// archiver `run` was superseded, or a chain is still open.
 #[must_use]
 pub fn log_begun(
     backup: &ClusterBackup,

@@ -78,7 +78,7 @@ pub fn protocol_of(engine_version: &str) -> EndpointProtocol {
     }
 }
 
-/// An endpoint, and the members that it is meant to lead to.
+/// One endpoint of a cluster, with the members to which it should route connections.
 pub(super) struct Route<'c> {
     at: EndpointAddress,
     epoch: Epoch,

@@ -113,7 +113,7 @@ pub fn attempt_failed(
         .then(|| attempt.failed(why.to_owned(), now))
 }
 
-/// Deletes the snapshot that a replica cluster began with.
+/// Adds a write to `txn` that marks a replica cluster's initial snapshot (its seed) for deletion.
 pub(crate) fn without_seed(view: &View, txn: Txn, replica: &str) -> Result<Txn, CatalogError> {
     let status = SnapshotStatus::Deleting;
     Ok(

@@ -1,4 +1,4 @@
-//! Finds names in lists of names and patterns.
+//! Matches engine parameters' names against lists of exact names and wildcard patterns.
 
 use std::collections::HashMap;
 

@@ -12,21 +12,22 @@ use crate::offerings::Program;
 use lookup::Table;
 pub(super) use lookup::{Rules, is_among};
 
-/// How a parameter that a group sets is treated.
+/// How Quorate treats an engine parameter that a parameter group sets: it is passed to the engine, ignored or refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rule {
-    /// The parameter is passed to the engine, even if it is free text.
+    /// The parameter is passed to the engine, even if its value is free text.
     Open,
-    /// The parameter is passed to the engine if its value is one of these words, or with `true` a list of them.
+    /// The parameter is passed to the engine only if its value is one of these words. If the flag is true, the value may be a list
+    /// of them.
     Words(&'static [&'static str], bool),
-    /// The parameter is passed to the engine. These extra bounds or words are allowed too, although only some engines of the family
-    /// have them. An engine that substitutes another value reports that.
+    /// The parameter is passed to the engine, and these extra bounds or words are allowed too. Only some engines of the parameter
+    /// group family support them. An engine that substitutes another value reports that.
     Also(&'static [&'static str]),
-    /// The parameter is accepted, but the engine keeps this fixed value, for this reason.
+    /// The API accepts the parameter, but the engine keeps a fixed value. The fields are that value and the reason.
     Pinned(&'static str, &'static str),
-    /// The parameter is accepted and has no effect, for this reason.
+    /// The API accepts and stores the parameter, but it has no effect. The field is the reason.
     Recorded(&'static str),
-    /// The parameter is refused, for this reason.
+    /// The API refuses the parameter. The field is the reason.
     Owned(&'static str),
 }
 

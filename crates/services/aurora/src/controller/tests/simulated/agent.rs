@@ -14,7 +14,7 @@ use crate::decide::member::{EngineFacts, MemberFacts, MemberStep, MountFacts, de
 pub(super) struct Agent {
     pub(super) id: String,
     pub(super) node: NodeId,
-    /// The record as the node last saw it.
+    /// The cluster's catalog record as the simulated agent last saw it.
     pub(super) view: Cluster,
     pub(super) mount: MountFacts,
     pub(super) engine: EngineFacts,

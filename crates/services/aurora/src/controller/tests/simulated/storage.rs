@@ -8,7 +8,7 @@ use quorate_base::Epoch;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Breach {
     OpenedTwice(Epoch),
-    /// An engine took a write although it lacked an acknowledged one.
+    /// An engine accepted a new write although it lacked an earlier acknowledged one.
     Lost,
     /// An engine acknowledged a write that went only to a reader's local page file (overlay), not to the volume.
     NotDurable,
@@ -32,7 +32,7 @@ pub(super) enum Broken {
 pub(super) struct Storage {
     /// The member that opened each epoch. The last one may write.
     pub(super) opened: BTreeMap<Epoch, String>,
-    /// Acknowledged writes.
+    /// The number of acknowledged writes on the simulated volume.
     pub(super) rows: u64,
     /// The number of readers that were promoted without a restart.
     pub(super) promotions: u64,

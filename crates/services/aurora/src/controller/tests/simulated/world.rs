@@ -246,7 +246,8 @@ impl Simulation {
         self.region.change(order).await;
     }
 
-    /// Whether exactly the wanted engines run, and the writer has taken a write.
+    /// Whether the simulated cluster has recovered: exactly the desired engines run, and a running cluster has accepted a write
+    /// since `rows_before`.
     async fn is_right(&self, rows_before: u64) -> bool {
         let cluster = self.region.cluster().await.record;
         let runs = cluster.desired == Desired::Running;

@@ -120,12 +120,12 @@ async fn switch(
     }
 }
 
-/// A table with its continuous backup.
+/// A DynamoDB table that has point-in-time recovery enabled, with its continuous backup.
 pub(super) struct Recoverable {
     pub(super) table: TableRecord,
     pub(super) backup: Stored<Backup>,
-    /// A timestamp that covers all writes acknowledged so far. A restore or export to it waits until the archived change log
-    /// reaches it.
+    /// A timestamp that covers all of the table's writes acknowledged so far. A restore or export to that time waits until the
+    /// archived change log reaches it.
     pub(super) present: UnixMillis,
 }
 

@@ -1,4 +1,4 @@
-//! The source of a restore in another region.
+//! Looks up the source table or backup of a cross-region restore.
 
 use serde::de::DeserializeOwned;
 
@@ -17,7 +17,7 @@ use crate::model::{Backup, BackupState};
 /// A table or a backup of another region.
 pub(super) struct Far {
     pub(super) region: RegionName,
-    /// The part of its ARN after `table/`.
+    /// The part of the other region's table or backup ARN that follows `table/`.
     name: String,
 }
 

@@ -1,4 +1,4 @@
-//! The table that is backed up, and how a backup of it begins.
+//! Looks up the table that a request wants backed up, and begins the backup.
 
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn};
@@ -12,7 +12,7 @@ pub(super) fn no_table(name: &str) -> ApiError {
     ApiError::dynamodb("TableNotFoundException", format!("Table not found: {name}"))
 }
 
-/// A table, unless it is being restored or imported.
+/// Reads the record of the table to back up. A table that is still being restored or imported counts as missing.
 pub(super) async fn table(
     context: &Context<'_>,
     name: &str,
@@ -38,7 +38,7 @@ pub(super) async fn require_archive(context: &Context<'_>) -> Result<(), ApiErro
     ))
 }
 
-/// Begins a backup, and fixes its point in time before the caller can write again.
+/// Begins a table's backup. Its point in time is fixed before this returns, so the caller's later writes are not in it.
 pub(super) async fn begin(
     context: &Context<'_>,
     table: &Stored<TableRecord>,

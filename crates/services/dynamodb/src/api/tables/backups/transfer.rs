@@ -16,10 +16,10 @@ use crate::model::{BucketPlace, TableRecord, Transfer, Way};
 
 const PAGE_MAX: usize = 25;
 const TOKEN_TTL_MS: u64 = 8 * 3_600_000;
-/// The length limit of prefixes, tokens and similar strings.
+/// The length limit of the string parameters of table exports and imports, such as S3 prefixes and tokens.
 pub(super) const TEXT_CHARS_MAX: usize = 1_024;
 
-/// The names that AWS's API uses for either exports or imports.
+/// The parameter names and error codes that differ between DynamoDB's export API and its import API.
 pub(in crate::api::tables) struct Words {
     name: &'static str,
     list: &'static str,
@@ -48,7 +48,7 @@ impl Words {
         self.name.eq_ignore_ascii_case(transfer.word())
     }
 
-    /// `DescribeExport` or `DescribeImport`.
+    /// Handles `DescribeExport` or `DescribeImport`, depending on which of the two APIs `self` describes.
     pub(in crate::api::tables) async fn describe(
         &self,
         context: &Context<'_>,
@@ -70,7 +70,7 @@ impl Words {
         Ok(answer(context, id, &found.record))
     }
 
-    /// `ListExports` or `ListImports`.
+    /// Handles `ListExports` or `ListImports`, depending on which of the two APIs `self` describes.
     pub(in crate::api::tables) async fn list(
         &self,
         context: &Context<'_>,
@@ -135,7 +135,7 @@ impl TransferRequest {
         })
     }
 
-    /// The answer to an earlier request with the same idempotency token.
+    /// The response to an earlier export or import request with the same idempotency token; none if there was no such request.
     pub(super) async fn repeated(
         &self,
         context: &Context<'_>,

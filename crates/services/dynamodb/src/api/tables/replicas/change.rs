@@ -1,4 +1,5 @@
-//! `ReplicaUpdates`. The change is written in this region alone, and a background task gossips it to the others.
+//! Handles `ReplicaUpdates` of `UpdateTable`. The change is written only to this region's catalog, and a background task gossips it
+//! to the other regions.
 
 use quorate_base::UnixMillis;
 use quorate_control::{LinkError, Txn, retry};
@@ -64,7 +65,7 @@ pub(in crate::api::tables) fn check_settings(
     Ok(())
 }
 
-/// Checks that one replica may be deleted by itself.
+/// Checks that this one replica of a global table may be deleted, while the other replicas stay.
 pub(in crate::api::tables) fn check_deletion(
     name: &str,
     global: &Global,
@@ -121,7 +122,7 @@ struct Change<'a> {
 }
 
 impl Change<'_> {
-    /// The table's record after the change.
+    /// Validates the requested changes of the table's replicas, and returns the table's record with them applied.
     fn apply(&self) -> Result<TableRecord, ApiError> {
         let is_strong = self.check_mode()?;
         let mut record = self.table.clone();
@@ -200,7 +201,8 @@ impl Change<'_> {
         {
             "The MultiRegionConsistency of an existing global table cannot be changed"
         } else if is_strong {
-            // A strongly consistent global table must get all three of its regions in one call, and be dissolved in one call.
+            // A strongly consistent global table spans exactly three regions. One call must add both other regions, and one call
+            // must remove them all.
             let fits = match group {
                 None => creates == 2 && witnesses < 2,
                 Some(group) => creates == 0 && [0, group.others().count()].contains(&deletes),
@@ -218,7 +220,7 @@ impl Change<'_> {
 
     fn act(&self, action: &Action, global: &mut Global) -> Result<(), ApiError> {
         let mut overrides = action.overrides.clone();
-        // AWS ignores indexes that do not exist.
+        // Drop the replica's overrides for GSIs that the table does not have, as AWS ignores them.
         overrides
             .indexes
             .retain(|name, _| self.table.global_index(name).is_some());

@@ -1,4 +1,5 @@
-//! The operations of version 2017.11.29. AWS makes no such tables any more, and tools still ask for them.
+//! The API operations of global tables version 2017.11.29. AWS creates no such tables any more, but tools still call these
+//! operations.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Attribute definitions and key schemas.
+//! Parses and validates the `AttributeDefinitions` and `KeySchema` parameters of DynamoDB's table operations.
 
 use quorate_dynamo_lang::ScalarType;
 
@@ -10,7 +10,7 @@ const NAME_LENGTH_MAX: usize = 255;
 const TYPES: [&str; 3] = ["B", "N", "S"];
 const ROLES: [&str; 2] = ["HASH", "RANGE"];
 
-/// One of `AttributeDefinitions`.
+/// One element of a table request's `AttributeDefinitions`, before validation.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::api::tables) struct AttributeRequest<'j> {
     name: Option<&'j str>,

@@ -7,11 +7,11 @@ const KINDS: [&str; 3] = ["ALL", "INCLUDE", "KEYS_ONLY"];
 const ATTRIBUTES_MAX: usize = 20;
 const NAME_LENGTH_MAX: usize = 255;
 
-/// A `Projection`.
+/// The `Projection` parameter of a secondary index in a table request, before validation.
 #[derive(Debug, Clone)]
 pub(in crate::api::tables) struct ProjectionRequest<'j> {
     pub(in crate::api::tables) kind: Option<&'j str>,
-    /// `NonKeyAttributes`.
+    /// The projection's `NonKeyAttributes`: the further attributes that the index stores.
     pub(in crate::api::tables) attributes: Option<Vec<Option<&'j str>>>,
 }
 

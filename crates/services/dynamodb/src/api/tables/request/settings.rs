@@ -1,4 +1,4 @@
-//! Billing, encryption, streams and tags.
+//! Parses the billing, encryption, stream and tag parameters of DynamoDB's table requests.
 
 use crate::api::constraints::{Fields, Place, Violations};
 use crate::api::error::ApiError;

@@ -3,7 +3,7 @@
 use crate::api::constraints::{Fields, Place, Violations};
 use crate::api::error::ApiError;
 
-/// Units for reads and for writes, as they were sent.
+/// A request's read and write capacity units, before they are validated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::api::tables) struct Units {
     pub(in crate::api::tables) read: Option<i64>,
@@ -62,7 +62,7 @@ impl Units {
         const NAME: &str = "ProvisionedThroughput";
         let Some(units) = units else { return };
         let here = at.map_or(Place::of(NAME), |at| at.member(NAME));
-        // AWS reports write units first.
+        // Validate the write units first, because AWS's error message lists their violations first.
         for (name, value) in [
             ("WriteCapacityUnits", units.write),
             ("ReadCapacityUnits", units.read),

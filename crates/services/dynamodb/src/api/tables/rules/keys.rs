@@ -1,4 +1,4 @@
-//! Attribute definitions and the table's key.
+//! Validates a DynamoDB table's attribute definitions and key schemas against each other.
 
 use std::collections::BTreeSet;
 

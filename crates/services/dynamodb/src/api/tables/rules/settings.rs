@@ -1,4 +1,4 @@
-//! Class, encryption and streams.
+//! Validates the class, encryption and stream settings of a DynamoDB table.
 
 use crate::api::context::Context;
 use crate::api::error::ApiError;

@@ -18,7 +18,7 @@ pub(in crate::api::tables) const ON_DEMAND_WARM_WRITE: u64 = 4_000;
 /// The table or GSI that a throughput setting belongs to.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::api::tables) enum Owner<'a> {
-    /// The table itself.
+    /// The throughput setting is the base table's.
     Table,
     /// The GSI with this name.
     Index(&'a str),
@@ -33,7 +33,7 @@ impl fmt::Display for Owner<'_> {
     }
 }
 
-/// Validates the throughput of a table or index that is being created.
+/// Validates and builds the throughput settings of a DynamoDB table or GSI that is being created.
 pub(in crate::api::tables) fn created(
     owner: Owner<'_>,
     billing: Billing,
@@ -203,7 +203,7 @@ fn warm_at_creation(
     Ok(())
 }
 
-/// Raises the warm throughput from `current`. It never decreases.
+/// Sets a table's or GSI's warm throughput to the requested units. Units below the `current` ones are an error.
 pub(in crate::api::tables) fn warm(
     owner: Owner<'_>,
     units: Units,

@@ -102,7 +102,7 @@ fn any_json() -> impl Strategy<Value = Value> {
     })
 }
 
-/// Sends the body to every operation.
+/// Sends this request body to every table operation, and asserts that each responds with status 200 or 400.
 fn answered(body: &[u8]) {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .build()

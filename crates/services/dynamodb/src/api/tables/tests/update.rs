@@ -23,7 +23,7 @@ fn provisioned(more: Value) -> Value {
     body
 }
 
-/// An index with throughput.
+/// Builds a GSI's request JSON with these provisioned read and write units.
 fn with_units(name: &str, key: &str, read: i64, write: i64) -> Value {
     let mut one = index(name, key);
     one["ProvisionedThroughput"] = units(read, write);

@@ -18,7 +18,7 @@ use crate::model::{IdCounter, PartitionRecord, PartitionState, TableRecord};
 use crate::routing::{PartitionCalls, Routes};
 use crate::throttle::Limits;
 
-/// The service with its catalog.
+/// The test fixture: the DynamoDB service and its in-memory catalog.
 pub(super) struct World {
     service: DynamoDbService,
     pub(super) catalog: Catalog,
@@ -144,7 +144,7 @@ impl World {
         name
     }
 
-    /// The table as it is described.
+    /// Calls `DescribeTable`, and returns the table's description.
     pub(super) async fn describe(&self, name: &str) -> Value {
         let answer = self.ok("DescribeTable", json!({ "TableName": name })).await;
         answer["Table"].clone()
@@ -163,7 +163,8 @@ fn calls(catalog: &Catalog) -> PartitionCalls {
     PartitionCalls::new(caller, Arc::new(Routes::new(catalog.view().clone())))
 }
 
-/// A request for a table on demand with the key `a`, changed by `more`: a null field is removed.
+/// Builds a `CreateTable` request for an on-demand table with the partition key `a`. The fields of `more` override it, and a null
+/// removes a field.
 pub(super) fn simple(more: Value) -> Value {
     let mut body = json!({
         "TableName": "orders",
@@ -186,7 +187,7 @@ pub(super) fn merge(body: &mut Value, more: Value) {
     }
 }
 
-/// Attribute definitions of strings.
+/// Builds `AttributeDefinitions` that give each of these names the string type.
 pub(super) fn attributes(names: &[&str]) -> Value {
     let one = |name: &&str| json!({ "AttributeName": name, "AttributeType": "S" });
     names.iter().map(one).collect()
@@ -202,7 +203,7 @@ pub(super) fn keys(text: &str) -> Value {
         .collect()
 }
 
-/// An index that projects all attributes.
+/// Builds the definition of a secondary index that projects all attributes.
 pub(super) fn index(name: &str, key: &str) -> Value {
     json!({ "IndexName": name, "KeySchema": keys(key), "Projection": { "ProjectionType": "ALL" } })
 }

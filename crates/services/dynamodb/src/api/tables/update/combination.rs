@@ -81,7 +81,8 @@ fn index_updates(request: &Request<'_>) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// Checks the changes that must be requested alone, in the order in which AWS reports them.
+/// Rejects an `UpdateTable` request that combines other changes with one that must be requested alone. The checks run in the order
+/// in which AWS reports them.
 fn alone(request: &Request<'_>) -> Result<(), ApiError> {
     let only = |what: &str, text: &str| {
         let mut there = present(request).into_iter().filter(|(_, there)| *there);

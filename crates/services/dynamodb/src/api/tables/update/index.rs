@@ -64,8 +64,8 @@ impl Change<'_> {
                      OnDemandThroughput, WarmThroughput"
                 )));
             }
-            // An unchanged throughput is normally refused. After a switch of the billing mode the next arm accepts any value, since
-            // nothing was provisioned before.
+            // `set_provisioned` refuses a GSI throughput that equals the current one. After a switch to provisioned billing the GSI
+            // has no throughput yet, so the next match arm skips that check.
             (Billing::Provisioned, Some(units)) if !switched || throughput.read > 0 => {
                 set_provisioned(Owner::Index(name), units, throughput, self.now)?;
             }

@@ -52,14 +52,15 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
     })
     .await?;
     if request.stream.is_some() {
-        // Partitions would see the change shortly anyway, but the stream setting must be in effect for the caller's next write.
+        // Send the new stream setting to the partitions at once. They would see it shortly anyway, but it must be in effect for the
+        // caller's next write.
         context.region.calls.extents(name, &record, None).await?;
     }
     let table = table_description(context, name, &settled(context, name, record).await?);
     Ok(json!({ "TableDescription": table }))
 }
 
-/// An `UpdateTable` request that is being applied to a table's record.
+/// An `UpdateTable` request, with the context needed to apply it to the table's catalog record.
 struct Change<'a> {
     context: &'a Context<'a>,
     name: &'a str,
@@ -68,7 +69,7 @@ struct Change<'a> {
 }
 
 impl Change<'_> {
-    /// The table's record after the change.
+    /// Validates the `UpdateTable` request against the table, and returns the table's updated record.
     fn apply(&self, table: &TableRecord) -> Result<TableRecord, ApiError> {
         self.check_state(table)?;
         let mut record = table.clone();
@@ -80,7 +81,7 @@ impl Change<'_> {
     }
 }
 
-/// Marks the table as busy until the controller has seen the change.
+/// Sets the table's status to `UPDATING`. It stays so until the table controller has seen the change.
 fn busy(record: &mut TableRecord) {
     record.status = TableStatus::Updating;
 }

@@ -82,7 +82,7 @@ impl<'j> IndexUpdate<'j> {
 }
 
 impl<'j> Request<'j> {
-    /// Reads the request.
+    /// Parses the parameters of an `UpdateTable` request.
     pub(super) fn read(fields: &Fields<'j>) -> Result<Request<'j>, ApiError> {
         let indexes =
             fields.structures("GlobalSecondaryIndexUpdates", "GlobalSecondaryIndexUpdate")?;
@@ -129,7 +129,7 @@ impl<'j> Request<'j> {
         self.indexes.as_deref().unwrap_or_default()
     }
 
-    /// Whether an index is to be created or removed.
+    /// Whether the `UpdateTable` request creates or deletes a GSI.
     pub(super) fn makes_or_removes_an_index(&self) -> bool {
         let update = |u: &IndexUpdate<'_>| u.create.is_some() || u.delete.is_some();
         self.updates().iter().any(update)

@@ -1,4 +1,4 @@
-//! Encryption, class, deletion protection and streams.
+//! The `UpdateTable` changes of a table's encryption, table class, deletion protection and stream.
 
 use crate::api::error::ApiError;
 use crate::api::streams::view_of;

@@ -1,4 +1,4 @@
-//! Whether a table can be changed in the state that it is in.
+//! Checks whether a table's status, and those of its indexes, allow an `UpdateTable` request.
 
 use crate::api::error::ApiError;
 use crate::api::tables::update::Change;
@@ -48,7 +48,7 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// Checks that only one index is made or removed at a time. One that is being backfilled can be deleted.
+    /// Checks that only one GSI is created or deleted at a time. A GSI that is still being backfilled may be deleted.
     fn one_index_at_a_time(&self, table: &TableRecord) -> Result<(), ApiError> {
         let updates = self.request.updates();
         let changes = |u: &&super::request::IndexUpdate<'_>| u.update.is_none();

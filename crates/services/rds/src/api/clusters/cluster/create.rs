@@ -163,7 +163,8 @@ pub(crate) async fn settings(
     Ok((settings, master.secret))
 }
 
-/// Sets the groups, zones, windows and port of a new or restored cluster. As at AWS, a restore does not inherit its groups.
+/// Sets a new or restored cluster's subnet group, parameter group, zones, windows and port from the request. As at AWS, a restored
+/// cluster does not inherit its source's groups.
 pub(crate) async fn complete(context: &Context<'_>, settings: &mut ClusterSettings) -> Result<()> {
     let params = &context.params;
     let engine = &settings.engine;
@@ -184,7 +185,7 @@ pub(crate) async fn complete(context: &Context<'_>, settings: &mut ClusterSettin
     window::change(context, settings)
 }
 
-/// The zones asked for; all of the region's where none are.
+/// The Availability Zones that the request names for a cluster, or all zones of the region if it names none.
 pub(crate) fn zones(
     context: &Context<'_>,
     check: impl Fn(&str) -> Result<ZoneName>,

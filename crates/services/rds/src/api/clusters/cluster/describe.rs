@@ -52,7 +52,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
             "db-cluster-resource-id" => cluster.resource_id.eq_ignore_ascii_case(value),
             "engine" => cluster.engine == value,
             "clone-group-id" => cluster.clone_group.as_deref() == Some(value),
-            // No cluster belongs to a Directory Service domain.
+            // The remaining filter is by Directory Service domain, to which no cluster belongs.
             _ => false,
         })
     });

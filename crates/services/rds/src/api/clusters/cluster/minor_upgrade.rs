@@ -33,7 +33,8 @@ pub(super) async fn requested(context: &Context<'_>, cluster: &Cluster) -> Resul
     ))
 }
 
-/// Checks that every member's host has this very version: a member would restart with its old one otherwise.
+/// Checks that the host of each of the cluster's DB instances has exactly the engine version `to`. An instance would otherwise
+/// restart with its old version.
 async fn check_hosts(context: &Context<'_>, cluster: &Cluster, to: &str) -> Result<()> {
     let program = Program::of_version(to);
     let version = program_version(to);

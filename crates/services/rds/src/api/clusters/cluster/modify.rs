@@ -18,7 +18,7 @@ use crate::clusters::records::{self, writer_endpoint_id};
 use crate::model::PasswordVerifier;
 use crate::offerings::{Program, version_asked};
 
-/// The request parameters that can be checked without the cluster.
+/// The parameters of a `ModifyDBCluster` request that can be validated without reading the cluster.
 #[derive(Clone, Default)]
 struct ModifyRequest {
     apply_now: bool,
@@ -28,7 +28,8 @@ struct ModifyRequest {
     new_id: Option<String>,
     parameter_group: Option<String>,
     engine_version: Option<String>,
-    /// Whether the cluster's current engine version also substitutes for the requested version.
+    /// Whether the cluster's installed engine version also substitutes for the requested one, so that only the reported version
+    /// changes.
     stands_in: bool,
     upgrade: Option<ClusterUpgrade>,
     minor_version: Option<String>,

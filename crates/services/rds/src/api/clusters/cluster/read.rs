@@ -1,4 +1,4 @@
-//! Finding the cluster that a request means, and changing it.
+//! Looks up the DB cluster that a request names, and commits changes to its record.
 
 use quorate_control::{Stored, retry};
 
@@ -27,7 +27,8 @@ pub(crate) async fn change(
     change_with_view(context, decide, |_| ()).await
 }
 
-/// Like [`change`], but `adjust_view` adjusts the cluster for the response only.
+/// Changes the cluster that the request names, like [`change`]. `adjust_view` then modifies the record that the response shows, but
+/// not the stored one.
 pub(super) async fn change_with_view(
     context: &Context<'_>,
     decide: impl Fn(&Stored<Cluster>) -> Result<Cluster> + Sync,

@@ -22,7 +22,8 @@ use crate::model::Follower;
 /// The storage type that AWS omits from responses.
 const STORAGE_TYPE_UNTOLD: &str = "aurora";
 
-/// A cluster's XML element for the response to a change, without its replicas.
+/// The `DBCluster` XML element for the response to an action that changes the cluster. It does not list the cluster's read
+/// replicas.
 pub(crate) fn db_cluster(context: &Context<'_>, id: &str, cluster: &Cluster) -> Element {
     db_cluster_among(context, id, cluster, &[], &[])
 }
@@ -118,7 +119,7 @@ fn with_replication(
     let replicas = replicas_of(cluster, all, followers).map(arn);
     let replicas = Element::texts("ReadReplicaIdentifiers", "ReadReplicaIdentifier", replicas);
     element
-        // Terraform would promote a secondary that shows a source.
+        // Omit `ReplicationSourceIdentifier` for a global cluster's secondary. Terraform would otherwise promote that cluster.
         .field_if(
             "ReplicationSourceIdentifier",
             source.filter(|_| cluster.global.is_none()),
@@ -168,7 +169,7 @@ fn pending_values(cluster: &Cluster) -> Option<Element> {
     })
 }
 
-/// Adds the fields that are the same for every cluster.
+/// Adds the fields of the `DBCluster` element that have the same value for every cluster.
 pub(crate) fn with_fixed(element: Element) -> Element {
     element
         .field("CrossAccountClone", false)

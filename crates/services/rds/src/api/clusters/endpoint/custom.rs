@@ -142,7 +142,7 @@ fn everybody() -> CustomEndpointMembers {
     CustomEndpointMembers::AllBut(BTreeSet::new())
 }
 
-/// The members that the request lists, either as static or as excluded.
+/// Reads a custom endpoint's `StaticMembers` or `ExcludedMembers` from the request; none if it has neither.
 fn members(params: &Params<'_>) -> Result<Option<CustomEndpointMembers>> {
     let names = |list: &str| -> Option<BTreeSet<String>> {
         let names = params.texts(list, "member")?.into_iter();

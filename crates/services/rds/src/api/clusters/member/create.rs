@@ -1,4 +1,4 @@
-//! `CreateDBInstance` with `DBClusterIdentifier`.
+//! Handles `CreateDBInstance` with a `DBClusterIdentifier`, which adds a DB instance to an Aurora cluster.
 
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, retry};
@@ -24,14 +24,14 @@ use crate::offerings::{ApiEngine, matches_version};
 /// The most members of a cluster: a writer and fifteen readers.
 const MEMBERS_MAX: usize = 16;
 
-/// Whether a request for a new instance asks for a member of a cluster.
+/// Whether a `CreateDBInstance` request is for a cluster's instance: it names a cluster, or an Aurora engine.
 pub(crate) fn is_for_cluster(context: &Context<'_>) -> bool {
     let params = &context.params;
     let engine = params.text("Engine").and_then(ApiEngine::find);
     params.text("DBClusterIdentifier").is_some() || engine.is_some_and(ApiEngine::is_clusters)
 }
 
-/// `CreateDBInstance` of a member.
+/// Handles `CreateDBInstance` for an instance of an Aurora cluster.
 pub(crate) async fn create(context: &Context<'_>) -> Reply {
     let params = &context.params;
     let id = identifier::new_id(params, "DBInstanceIdentifier")?;
@@ -101,7 +101,7 @@ pub(super) fn require_running(stored: &Stored<Cluster>) -> Result<()> {
     }
 }
 
-/// The member that is to be made, with a port reserved for its endpoint.
+/// Builds the record of an Aurora cluster's new DB instance from the request, and reserves a port for its endpoint.
 async fn intent(context: &Context<'_>, cluster: &Stored<Cluster>) -> Result<ClusterMember> {
     let params = &context.params;
     let tags = context.tags()?;
@@ -145,7 +145,7 @@ async fn intent(context: &Context<'_>, cluster: &Stored<Cluster>) -> Result<Clus
         parameters_applied: ParametersApplied::default(),
         pause: None,
         draining: None,
-        // These fields are placeholders. The declarative table of request parameters sets them later.
+        // The fields below are placeholders. They are set from the request later, through the table of request parameters.
         class: String::new(),
         promotion_tier: 0,
         auto_minor_version_upgrade: false,

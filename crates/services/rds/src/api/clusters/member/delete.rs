@@ -1,4 +1,4 @@
-//! `DeleteDBInstance` of a member.
+//! `DeleteDBInstance` for a member of an Aurora cluster.
 
 use crate::api::clusters::member::create::require_running;
 use crate::api::clusters::member::read::change;

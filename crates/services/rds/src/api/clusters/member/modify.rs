@@ -13,7 +13,7 @@ use crate::clusters::model::{MemberName, MemberOrder};
 use crate::model::{Instance, Status};
 use crate::offerings::matches_version;
 
-/// `ModifyDBInstance` of a member.
+/// Handles `ModifyDBInstance` for an instance of an Aurora cluster.
 pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     let params = &context.params;
     let new_id = identifier::other_id(params, "NewDBInstanceIdentifier")?;

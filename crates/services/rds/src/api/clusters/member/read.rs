@@ -1,4 +1,4 @@
-//! Finding the member that a request means, and changing it.
+//! Looks up the cluster's DB instance that a request names, and commits changes to it.
 
 use quorate_control::{Stored, Txn, retry};
 
@@ -32,7 +32,7 @@ pub(crate) fn not_for_members(action: &str) -> RdsError {
     }
 }
 
-/// A member as it was read, with its cluster.
+/// A DB instance of an Aurora cluster, with that cluster's record, as a request read them.
 pub(super) struct Found<'f> {
     pub(super) fleet: &'f Fleet,
     pub(super) id: &'f str,

@@ -15,7 +15,8 @@ use crate::model::{
     Status, Topology, cluster_named,
 };
 
-/// The parts that a new cluster has beyond an instance: a DB instance in each zone, with AWS's names for them.
+/// Builds the part of a new Multi-AZ DB cluster's record that a plain instance lacks: one DB instance in each zone, named as AWS
+/// names them.
 pub(crate) fn form(
     context: &Context<'_>,
     cluster: &str,
@@ -64,7 +65,7 @@ pub(crate) fn claim_names(txn: Txn, cluster: &str, resource_id: &str, form: &Clu
 pub(crate) struct AsInstance<'f> {
     /// The cluster's identifier.
     pub(crate) cluster: &'f str,
-    /// `DBInstanceIdentifier`.
+    /// The `DBInstanceIdentifier` of this member of the Multi-AZ DB cluster.
     pub(crate) id: &'f str,
     pub(crate) record: Instance,
 }

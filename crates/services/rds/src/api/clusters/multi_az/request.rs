@@ -29,7 +29,7 @@ const WORDS: [(&str, &str); 10] = [
     ("RestoreToTime", "RestoreTime"),
 ];
 
-/// The default storage type of Multi-AZ DB clusters, which differs from that of instances.
+/// The default `StorageType` of Multi-AZ DB clusters. DB instances have another default.
 const STORAGE_TYPE_DEFAULT: &str = "gp3";
 
 /// Carries out an action on a cluster, if it is about a Multi-AZ DB cluster; none where it is not.

@@ -47,7 +47,7 @@ pub(super) async fn restore(context: &Context<'_>, id: &str, tags: Vec<Tag>, arn
     .await
 }
 
-/// `CreateDBCluster` with the ARN of a DB instance as its source.
+/// `CreateDBCluster` with a DB instance's ARN as its source, which creates an Aurora read replica of that instance.
 pub(super) async fn create_replica(
     context: &Context<'_>,
     id: &str,

@@ -36,7 +36,8 @@ pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
             let restore = of_volume(context, &stored, shares_pages).await?;
             let mut cluster = settings::filled(context, settings, tags, restore)?;
             cluster.clone_group = shares_pages.then(|| stored.record.group_of_clones());
-            // A later deletion of the source cluster waits for this restore's copy. So only check that no deletion has begun yet.
+            // Once this restore is recorded, a deletion of the source cluster waits until its volume is copied. So only check that
+            // no deletion has begun yet.
             let held = || async {
                 let now = same(context, &stored).await?;
                 Ok(if shares_pages {
@@ -64,7 +65,7 @@ pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
     }
 }
 
-/// The source's settings, with the version that its data had at the restore time.
+/// The source cluster's settings for a point-in-time restore, with the engine version that it had at the time `to`.
 async fn source_settings(
     context: &Context<'_>,
     stored: &Stored<Cluster>,
@@ -126,7 +127,7 @@ pub(crate) async fn of_volume(
     })
 }
 
-/// A point-in-time restore from the archive.
+/// Plans a cluster's restore to the time `to`, from a snapshot and log in the backup archive.
 async fn of_archive(
     context: &Context<'_>,
     stored: &Stored<Cluster>,

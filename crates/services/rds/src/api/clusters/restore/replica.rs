@@ -23,7 +23,7 @@ use crate::model::{Contact, Follower, Instance, Tag};
 use crate::offerings::PasswordVerifier;
 use crate::regions::Wanted;
 
-/// The request parameters that a replica inherits from its source.
+/// The `CreateDBCluster` parameters whose values a replica cluster inherits from its source.
 const OF_SOURCE: [&str; 3] = ["DatabaseName", "MasterUsername", "MasterUserPassword"];
 
 /// `CreateDBCluster` with a `ReplicationSourceIdentifier`. The new cluster begins as a clone of its source.
@@ -170,7 +170,7 @@ fn promoted(
         )));
     };
     if let Some(password) = passwords.get(&replicates.resource_id) {
-        // Take the source's current password, which may have changed since the replica was created.
+        // Give the promoted cluster its source's current master password, which may have changed since the replica was created.
         cluster.settings.master_verifier = password.clone();
     }
     if cluster.writer.is_some() {

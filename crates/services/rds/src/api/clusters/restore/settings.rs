@@ -1,4 +1,4 @@
-//! The settings of a cluster that is restored: those of its source, unless the request has others.
+//! Builds the settings of a restored Aurora cluster: those of its source, overridden by the request.
 
 use crate::api::clusters::cluster::create::{check_free, complete, intent};
 use crate::api::members::AURORA_CLUSTERS;
@@ -10,7 +10,7 @@ use crate::clusters::model::{
 use crate::model::{MajorUpgrade, Tag};
 use crate::offerings::{is_minor_upgrade, matches_version, version_asked};
 
-/// The identifier of the cluster that is to be made.
+/// Reads the restored cluster's `DBClusterIdentifier` from the request, and checks that it is valid and unused.
 pub(super) async fn new_id(context: &Context<'_>) -> Result<String> {
     const NAME: &str = "DBClusterIdentifier";
     let id = identifier::new_id(&context.params, NAME)?;
@@ -18,7 +18,7 @@ pub(super) async fn new_id(context: &Context<'_>) -> Result<String> {
     Ok(id)
 }
 
-/// Reads and checks everything that a request for a restore says of the new cluster.
+/// Builds and validates a restored cluster's settings, from those of its `source` and from the request.
 pub(super) async fn settings(
     context: &Context<'_>,
     source: &ClusterSettings,
@@ -80,7 +80,7 @@ pub(super) async fn upgraded_settings(
     Ok((settings, upgrades))
 }
 
-/// Checks that a restored cluster has its source's engine and version.
+/// Checks that a request to restore a cluster names no other engine or engine version than its source's.
 fn check_engine(context: &Context<'_>, source: &ClusterSettings) -> Result<()> {
     let params = &context.params;
     if let Some(engine) = params.text("Engine").filter(|e| *e != source.engine) {
@@ -102,7 +102,7 @@ fn check_engine(context: &Context<'_>, source: &ClusterSettings) -> Result<()> {
     }
 }
 
-/// The record of a new cluster whose volume `restore` fills.
+/// Builds the record of a new Aurora cluster whose volume gets its initial data from `restore`.
 pub(super) fn filled(
     context: &Context<'_>,
     settings: ClusterSettings,

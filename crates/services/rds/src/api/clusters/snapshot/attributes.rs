@@ -13,14 +13,15 @@ use crate::model::reported_name;
 
 /// The only snapshot attribute: the accounts that may restore it.
 const RESTORE: &str = "restore";
-/// Stands for every account.
+/// The value of a snapshot's `restore` attribute that lets every account restore it.
 const ALL: &str = "all";
 const ACCOUNT_DIGITS: usize = 12;
 const ACCOUNTS_MAX: usize = 20;
 
 /// A snapshot that other accounts may be allowed to restore.
 pub(crate) trait SharedSnapshot: Record + Clone {
-    /// The XML element names of the attributes result, of one attribute, and of their list.
+    /// Three XML element names for this kind of snapshot: of the result with its attributes, of one attribute, and of the list of
+    /// attributes.
     const ELEMENTS: [&'static str; 3];
     /// The parameter that names the snapshot.
     const IDENTIFIER: &'static str;

@@ -35,7 +35,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// The record of a snapshot that is to be taken, with its identifier and a transaction that writes it.
+/// Builds the record of a new DB cluster snapshot. Returns its identifier, the record, and the transaction that writes it.
 pub(crate) async fn intent(
     context: &Context<'_>,
     stored: &Stored<Cluster>,

@@ -39,7 +39,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// Whether a cluster is being restored from this snapshot.
+/// Whether this cluster is currently being restored from the given snapshot.
 fn reads(cluster: &Stored<Cluster>, snapshot: &str) -> bool {
     let restore = cluster.record.restore.as_ref();
     cluster.record.desired == Desired::Running

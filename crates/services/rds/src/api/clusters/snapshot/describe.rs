@@ -25,7 +25,7 @@ const FILTERS: [&str; 5] = [
 /// The `SnapshotType` values that clients may filter by. Only automated and manual snapshots exist here.
 const TYPES: [&str; 5] = ["automated", "manual", "shared", "public", "awsbackup"];
 
-/// The request's `SnapshotType`.
+/// Reads and validates the `SnapshotType` by which the request filters snapshots.
 pub(crate) fn check_type<'a>(params: &Params<'a>) -> Result<Option<&'a str>> {
     let kind = params.text("SnapshotType");
     if let Some(unknown) = kind.filter(|kind| !TYPES.contains(kind)) {

@@ -1,4 +1,4 @@
-//! Finding the snapshot that a request means.
+//! Looks up the DB cluster snapshot that a request names.
 
 use quorate_control::Stored;
 

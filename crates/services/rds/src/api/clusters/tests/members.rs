@@ -1,4 +1,4 @@
-//! Members: creation, description, deletion, one namespace with other instances.
+//! Tests of creating, describing and deleting Aurora cluster members, which share one namespace with other DB instances.
 
 use quorate_control::Endpoint;
 use quorate_engines::logs::EngineLog;

@@ -17,7 +17,7 @@ fn node(letter: char) -> NodeId {
     format!("us-east-1{letter}-1").parse().unwrap()
 }
 
-/// Places the writer in zone a, and the readers in zones b and c.
+/// Makes a Multi-AZ DB cluster available as the controller would, with its writer in zone a and its readers in zones b and c.
 fn place(instance: &mut Instance) {
     let topology = &mut instance.topology;
     topology.primary = Some(node('a'));
@@ -90,7 +90,7 @@ async fn a_cluster_comes_with_its_instances_endpoints_and_names() {
         .refused("Action=DeleteDBClusterParameterGroup&Version=2014-10-31&DBClusterParameterGroupName=tuned")
         .await;
     assert_eq!(code, "InvalidDBParameterGroupState", "{why}");
-    // A DB instance may have the same name as a Multi-AZ DB cluster.
+    // Creating a DB instance succeeds although a Multi-AZ DB cluster has the same name.
     world.available("trio", "").await;
 }
 

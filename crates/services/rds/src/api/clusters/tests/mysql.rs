@@ -29,7 +29,7 @@ async fn install(world: &World, engine: &str, version: &str, hosts: usize) {
     }
 }
 
-/// A region whose hosts have MariaDB beside PostgreSQL.
+/// A test region whose hosts have MariaDB installed, as well as PostgreSQL.
 async fn world() -> World {
     let world = World::new().await;
     install(&world, "mariadb", "10.11.19", usize::MAX).await;

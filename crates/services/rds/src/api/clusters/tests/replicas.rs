@@ -1,4 +1,4 @@
-//! Replica clusters: asked for, described, kept from what they cannot do, promoted.
+//! Tests of the API for Aurora replica clusters: creation, description, refused operations and promotion.
 
 use crate::api::tests::world::World;
 use crate::clusters::model::{ClusterStatus, RestoreSource};
@@ -7,7 +7,7 @@ const REPLICATE: &str = "Action=CreateDBCluster&Engine=aurora-postgresql&DBClust
 const OF_ONE: &str = "&ReplicationSourceIdentifier=arn:aws:rds:us-east-1:123456789012:cluster:one";
 const PROMOTE: &str = "Action=PromoteReadReplicaDBCluster&DBClusterIdentifier=";
 
-/// A cluster, and a replica of it that has no instance yet.
+/// Creates the test cluster `one`, and its replica cluster `two`, which has no DB instance yet.
 async fn with_replica() -> World {
     let world = World::new().await;
     world.cluster_with("one", &["one-1"]).await;

@@ -41,7 +41,7 @@ impl World {
         self.catalog.update(id, change).await.unwrap();
     }
 
-    /// A cluster with an available snapshot.
+    /// Creates a test region that has a cluster with an available snapshot.
     async fn with_snapshot() -> World {
         let world = World::new().await;
         world.cluster_with("one", &["one-1"]).await;

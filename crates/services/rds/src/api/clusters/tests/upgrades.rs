@@ -84,7 +84,7 @@ async fn clusters_that_follow_or_have_no_engine_keep_their_version() {
     let (_, _, message) = world.refused(&upgrade).await;
     assert!(message.contains("no DB instance"), "{message}");
 
-    // During a major upgrade, the engine version of a copy of the cluster's volume is undetermined.
+    // Cloning a cluster must be refused during its major upgrade, because the volume's data may be of either version.
     world
         .change_cluster("one", |cluster| cluster.status = ClusterStatus::Upgrading)
         .await;
