@@ -14,3 +14,6 @@ s/"Make room"/"Free up space"/
 
 # The plugin that knows this mark is off, and so nothing is run twice anyway.
 s/pytest\.mark\.flaky(reruns=0),//
+
+# A process can end between its listing and the reading of its link, which then raises an error.
+s|os.path.realpath(f"/proc/{pid}/exe") == str(region.binary)|processes._read(pid, "comm").startswith(b"quorate")|

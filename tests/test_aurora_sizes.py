@@ -112,9 +112,7 @@ def test_no_mount_stays_when_every_process_of_the_program_is_killed(make_region)
     region.start()
     Clusters(region).create("killed")
     assert region.mounts()
-    ours = [
-        pid for pid in processes.of_folder(region.folder) if os.path.realpath(f"/proc/{pid}/exe") == str(region.binary)
-    ]
+    ours = [pid for pid in processes.of_folder(region.folder) if processes.program(pid) == str(region.binary)]
     assert any("volume-mount" in processes.command(pid) for pid in ours)
     for number in (signal.SIGSTOP, signal.SIGKILL):
         for pid in ours:

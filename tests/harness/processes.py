@@ -21,6 +21,14 @@ def _cwd(pid):
         return ""
 
 
+def program(pid):
+    """The path of the executable, or an empty one when the process is gone."""
+    try:
+        return os.readlink(f"/proc/{pid}/exe")
+    except OSError:
+        return ""
+
+
 def pids():
     return [int(name) for name in os.listdir("/proc") if name.isdigit()]
 
