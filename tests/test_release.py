@@ -1,5 +1,7 @@
 """The version, the conditions of `make release`, and the workflow that publishes a release."""
 
+import os
+import platform
 import re
 import shutil
 import subprocess
@@ -26,6 +28,24 @@ def test_the_manual_and_the_manifests_name_the_programs_version():
     assert len(sections) == len(set(sections))
 
 
+def refusal_of_release(checkout, change, processor):
+    """Runs scripts/release in a new repository, after a shell script has changed that. Nothing may be built."""
+    scripts = checkout / "scripts"
+    scripts.mkdir()
+    for name in ("release", "image"):
+        shutil.copy(ROOT / "scripts" / name, scripts)
+    (checkout / "Cargo.toml").write_text('version = "1.2.3"\n')
+    (checkout / "CHANGELOG.md").write_text("## 1.2.3\n\n- A change.\n")
+    first = (
+        "git init; git config user.name test; git config user.email test@example.com; git add .; git commit -m first"
+    )
+    run("env", "GIT_CONFIG_GLOBAL=/dev/null", "sh", "-ec", f"{first}; {change}", cwd=checkout)
+    command = ["env", f"PATH={scripts}:{os.environ['PATH']}", scripts / "release", checkout / "target", processor]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and not (checkout / "target").exists(), done.stderr
+    return done.stderr
+
+
 @pytest.mark.always("needs no region")
 @pytest.mark.parametrize(
     ("change", "refusal"),
@@ -39,17 +59,13 @@ def test_the_manual_and_the_manifests_name_the_programs_version():
     ids=["another tag", "after the tag", "untracked file", "no notes", "no target"],
 )
 def test_a_release_is_refused_before_anything_is_built(tmp_path, change, refusal):
-    (tmp_path / "scripts").mkdir()
-    script = shutil.copy(ROOT / "scripts/release", tmp_path / "scripts")
-    (tmp_path / "Cargo.toml").write_text('version = "1.2.3"\n')
-    (tmp_path / "CHANGELOG.md").write_text("## 1.2.3\n\n- A change.\n")
-    first = (
-        "git init; git config user.name test; git config user.email test@example.com; git add .; git commit -m first"
-    )
-    run("env", "GIT_CONFIG_GLOBAL=/dev/null", "sh", "-ec", f"{first}; {change}", cwd=tmp_path)
-    done = subprocess.run([script, tmp_path / "target", "none"], capture_output=True, text=True, check=False)
-    assert done.returncode == 1 and refusal in done.stderr, done.stderr
-    assert not (tmp_path / "target").exists()
+    assert refusal in refusal_of_release(tmp_path, change, "none")
+
+
+@pytest.mark.always("needs no region")
+def test_a_release_is_refused_at_once_where_images_cannot_be_built(tmp_path):
+    stand_ins = "ln -s /bin/true scripts/install; ln -s /bin/false scripts/buildah; git add .; git commit -m more"
+    assert "BUILDAH_ISOLATION" in refusal_of_release(tmp_path, f"{stand_ins}; git tag v1.2.3", platform.machine())
 
 
 @pytest.mark.rotates(3, "needs a program that only `make prefixes` installs")
