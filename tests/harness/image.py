@@ -24,7 +24,8 @@ def built():
 def _load_or_build(folder):
     if packages.RELEASE:
         saved = packages.released("*-image-{architecture}.tar.gz", folder)
-        return f"{BUILDAH} buildah pull docker-archive:{saved.name}"
+        # Debian 12's buildah and Podman misread a compressed archive.
+        return f"gunzip {saved.name}; {BUILDAH} buildah pull docker-archive:{saved.stem}"
     package = packages.make_deb(folder)
     return f"""
         base=$({BUILDAH} buildah from scratch)
