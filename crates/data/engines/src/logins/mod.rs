@@ -1,7 +1,7 @@
 //! The login server (the desk), at which engines verify users' IAM tokens.
 //!
 //! ```text
-//!   client ──TLS──► engine ──bind: user, member, token──► LoginDesk ──► the node's token verifier
+//!   client ──TLS──► engine ──bind: user, member, token──► LoginServer ──► the node's token verifier
 //! ```
 //!
 //! PostgreSQL can check a clear-text password against a directory by itself (`ldap` in `pg_hba.conf`), so the login server speaks
