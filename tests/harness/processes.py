@@ -14,19 +14,20 @@ def _read(pid, name):
         return b""
 
 
-def _cwd(pid):
+def _link(pid, name):
     try:
-        return os.readlink(f"/proc/{pid}/cwd")
+        return os.readlink(f"/proc/{pid}/{name}")
     except OSError:
         return ""
+
+
+def _cwd(pid):
+    return _link(pid, "cwd")
 
 
 def program(pid):
     """The path of the executable, or an empty one when the process is gone."""
-    try:
-        return os.readlink(f"/proc/{pid}/exe")
-    except OSError:
-        return ""
+    return _link(pid, "exe")
 
 
 def pids():
