@@ -44,6 +44,8 @@ def test_the_hottest_and_the_most_throttled_key_come_first(region):
     rules, of_index = enable(api, TableName="carts"), enable(api, TableName="carts", IndexName="by-shop")
     for number in range(60):
         put(api, "carts", str(number), sk="a", shop="north")
+    # A period keeps only its 25 hottest keys. If it ended after the first reads, these writes would outrank them.
+    eventually(lambda: report(watch, rules["PKC"])[0], 180, "the writes")
     for _ in range(10):
         api.get_item(TableName="carts", Key={"pk": {"S": "hot"}, "sk": {"S": "b"}}, ConsistentRead=True)
         api.execute_statement(Statement="select * from carts where pk = 'hot'", ConsistentRead=True)
