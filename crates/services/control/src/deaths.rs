@@ -135,13 +135,27 @@ async fn watch(
             replica.deaths().forget(&node);
             continue;
         }
-        if refuses(address).await && replica.deaths().note(&node) {
+        if has_exited(address).await && replica.deaths().note(&node) {
             tracing::info!(%node, after_ms = sent_at.elapsed().as_millis(), "the node's process has ended");
             replica.node_ended(&node);
             on_end(&node);
         }
         tokio::time::sleep(AGAIN).await;
     }
+}
+
+/// Whether the process at `address` has exited, after a connection to it broke.
+///
+/// The kernel may close an exiting process's listener after its connections. A probe in between is accepted and then reset. Left to
+/// the next retry, this exit would be noticed after later ones, and a failover would count on a dead node.
+async fn has_exited(address: SocketAddr) -> bool {
+    let is_reset = match timeout(REFUSAL, TcpStream::connect(address)).await {
+        Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => return true,
+        Ok(Err(error)) => error.kind() == ErrorKind::ConnectionReset,
+        Ok(Ok(probe)) => timeout(AGAIN, probe.peek(&mut [0])).await.is_ok(),
+        Err(_) => false,
+    };
+    is_reset && refuses(address).await
 }
 
 /// Whether a node answers an RPC and accepts a new TCP connection within this time. On a host that accepts none, a closed port
@@ -163,4 +177,37 @@ pub async fn answers(
 pub async fn refuses(address: SocketAddr) -> bool {
     let connected = timeout(REFUSAL, TcpStream::connect(address)).await;
     matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    async fn listen() -> (TcpListener, SocketAddr) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        (listener, address)
+    }
+
+    #[tokio::test]
+    async fn an_exit_is_detected_although_the_listener_still_accepts_the_probe() {
+        let (listener, address) = listen().await;
+        let exit = async move {
+            let _probe = listener.accept().await.unwrap();
+            drop(listener);
+        };
+        let (is_detected, ()) = tokio::join!(has_exited(address), exit);
+        assert!(is_detected);
+    }
+
+    #[tokio::test]
+    async fn a_process_that_ignores_or_closes_the_probe_has_not_exited() {
+        let (listener, address) = listen().await;
+        let close = async { drop(listener.accept().await.unwrap()) };
+        let (is_detected, ()) = tokio::join!(has_exited(address), close);
+        assert!(!is_detected, "it closed the probe");
+        assert!(!has_exited(address).await, "it ignored the probe");
+    }
 }
