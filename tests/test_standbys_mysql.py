@@ -218,9 +218,9 @@ def test_a_standby_that_crashes_during_its_promotion_applies_what_it_has_acknowl
 
 def fill_a_log_in_parallel(database):
     """Leaves all workers of an applier at high offsets of an earlier file."""
-    database.ask("create table wide (id int primary key, filler longtext)")
+    database.ask("create table padding (id int primary key, filler longtext)")
     with ThreadPoolExecutor(8) as pool:
-        list(pool.map(lambda n: database.ask(f"insert into wide values ({n}, repeat('x', 100000))"), range(32)))
+        list(pool.map(lambda n: database.ask(f"insert into padding values ({n}, repeat('x', 100000))"), range(32)))
     database.ask("flush binary logs")
 
 
