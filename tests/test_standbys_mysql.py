@@ -278,6 +278,11 @@ def test_a_replica_goes_on_after_its_relay_log_was_rotated(region, rds, orders):
 
 
 def test_memory_tables_keep_no_follower_or_restore_from_working(region, rds, orders):
+    def rebuilds():
+        return region.log_tail(10_000).count("cannot be resynchronized")
+
+    # The log also has the rebuilds that other tests caused.
+    before = rebuilds()
     hit = "insert into online values (1, 1) on duplicate key update hits = hits + 1"
     orders.ask("create table online (id int primary key, hits int) engine = memory")
     orders.ask("create table durable (id int primary key)")
@@ -294,7 +299,7 @@ def test_memory_tables_keep_no_follower_or_restore_from_working(region, rds, ord
         fail_over(region, rds, orders)
     assert orders.one("select count(*) from online") == 0
     assert restore(rds, orders, "copy").one("select count(*) from durable") == 2
-    assert "cannot be resynchronized" not in region.log_tail(10_000)
+    assert rebuilds() == before
     orders.ask("drop table online")
     for name in ("replica", "copy"):
         rds.delete(name)
