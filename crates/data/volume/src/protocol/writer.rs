@@ -30,6 +30,9 @@ struct Group {
     tail: Lsn,
     /// The LSNs of the protection group's records that are above the volume's durable LSN (VDL).
     above_tail: VecDeque<Lsn>,
+    /// The LSN that a replacement copy must reach: the group's tail when this writer learned of the membership. Commits need not
+    /// wait for that copy, so under steady writes it may never draw level with the present tail.
+    fill_target: Lsn,
 }
 
 /// A volume's writer.
@@ -90,6 +93,7 @@ impl Writer {
                 complete: group.tail,
                 tail: group.tail,
                 above_tail: VecDeque::new(),
+                fill_target: group.tail,
             };
             (index, group)
         });
@@ -239,6 +243,7 @@ impl Writer {
         let copies = membership.copies();
         group.reached.retain(|copy, _| copies.contains(copy));
         group.membership = membership;
+        group.fill_target = group.tail;
         self.recount(index)
     }
 
@@ -252,6 +257,7 @@ impl Writer {
             complete: Lsn(0),
             tail: Lsn(0),
             above_tail: VecDeque::new(),
+            fill_target: Lsn(0),
         });
     }
 
@@ -323,9 +329,12 @@ impl Writer {
             let second = &settled.sets[0];
             // The new copy must have replied, even in a group without records. Otherwise it has not promised this epoch, and such
             // copies could give a replaced writer a quorum.
-            let every = second
-                .difference(&group.membership.sets[0])
-                .all(|new| group.reached.get(new).is_some_and(|lsn| *lsn >= group.tail));
+            let every = second.difference(&group.membership.sets[0]).all(|new| {
+                group
+                    .reached
+                    .get(new)
+                    .is_some_and(|lsn| *lsn >= group.fill_target)
+            });
             // Records that reached quorum before the replacement began may be on a write quorum of the old set of copies only. That
             // includes records above the group's last durable one.
             every && settled.reached_by_write_quorum(&group.reached) >= group.complete

@@ -84,6 +84,24 @@ fn a_doubled_group_needs_both_sets_and_settles_when_the_new_copy_is_filled() {
 }
 
 #[test]
+fn a_replacement_finishes_although_the_new_copy_trails_steady_writes() {
+    let mut writer = writer(1);
+    let group = GroupIndex(0);
+    writer.allocate(PageId(0), true).unwrap();
+    all_reach(&mut writer, 0, 0..4, 1);
+    let both = Membership::first().doubled(5, 6).unwrap();
+    writer.change_membership(group, both.clone());
+    writer.reached(group, 6, Lsn(0));
+    assert!(!writer.is_filled(group), "it lacks an earlier record");
+    writer.allocate(PageId(0), true).unwrap();
+    all_reach(&mut writer, 0, 0..4, 2);
+    // A layout that changes only for another group repeats this membership.
+    writer.change_membership(group, both);
+    writer.reached(group, 6, Lsn(1));
+    assert!(writer.is_filled(group));
+}
+
+#[test]
 fn a_replaced_copy_stays_until_the_others_have_what_counted_with_it() {
     let mut writer = writer(2);
     let group = GroupIndex(0);
