@@ -17,3 +17,6 @@ s/pytest\.mark\.flaky(reruns=0),//
 
 # A process can end between its listing and the reading of its link, which then raises an error.
 s|os.path.realpath(f"/proc/{pid}/exe") == str(region.binary)|processes._read(pid, "comm").startswith(b"quorate")|
+
+# Nodes that are to die together are stopped first. Otherwise the last ones may notice the first deaths, and promote the reader.
+/^def kill_all_nodes(region)/,/pids = /s/^    pids = .*/&\n    for pid in pids:\n        processes.send(pid, signal.SIGSTOP)/
