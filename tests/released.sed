@@ -20,3 +20,6 @@ s|os.path.realpath(f"/proc/{pid}/exe") == str(region.binary)|processes._read(pid
 
 # Nodes that are to die together are stopped first. Otherwise the last ones may notice the first deaths, and promote the reader.
 /^def kill_all_nodes(region)/,/pids = /s/^    pids = .*/&\n    for pid in pids:\n        processes.send(pid, signal.SIGSTOP)/
+
+# An insert that is still running when the storage is full is cancelled, as it was in those releases.
+s/until_refused and database.is_refusal(error)/until_refused and (database.is_refusal(error) or "QueryCanceled" in repr(error))/

@@ -3,6 +3,7 @@
 import itertools
 from pathlib import Path
 
+import psycopg
 import pytest
 from harness import faults, raw
 from harness.aws import Rds, error_of
@@ -59,7 +60,9 @@ def fill(database, until_refused=True, rows=10_000):
             try:
                 connection.execute("insert into kept values (%s, %s)", (number, b"\0" * ROW_BYTES))
             except database.ERRORS as error:
-                assert until_refused and database.is_refusal(error), repr(error)
+                # An insert that is still running when the storage is full is rolled back.
+                is_cancelled = isinstance(error, psycopg.errors.QueryCanceled)
+                assert until_refused and (database.is_refusal(error) or is_cancelled), repr(error)
                 return taken
             taken.append(number)
     assert not until_refused, "it took everything"
