@@ -183,7 +183,7 @@ def test_a_log_that_is_damaged_restores_nothing(region, clusters, books):
 
 def test_automated_backups_go_with_their_cluster(region, clusters, books):
     left = region.data / "archive"
-    assert len(files_below(left, "/cluster-backup/*/log/*/*.meta")) > 10
+    assert files_below(left, "/cluster-backup/*/log/*/*.meta")
     for cluster in ("mended", NAME):
         clusters.api.delete_db_instance(DBInstanceIdentifier=f"{cluster}-1", SkipFinalSnapshot=True)
         clusters.api.delete_db_cluster(DBClusterIdentifier=cluster, SkipFinalSnapshot=True)
