@@ -121,6 +121,22 @@ def test_a_snapshot_and_the_last_one_of_a_group_are_restored_whole(region, cache
     caches.delete_group("last-of-shop")
 
 
+@pytest.mark.parametrize("kind", ["manual", "final"])
+def test_a_snapshot_from_a_replica_has_the_write_before_its_request(caches, kind):
+    # A new replica lags: after its full sync, the primary holds back the stream for up to a second.
+    connect(primary_of(caches.create_group(kind, replicas=1))).set("last", "write")
+    if kind == "manual":
+        caches.api.create_snapshot(ReplicationGroupId=kind, SnapshotName=kind)
+    else:
+        caches.api.delete_replication_group(ReplicationGroupId=kind, FinalSnapshotIdentifier=kind)
+    wait_taken(caches, kind)
+    assert restore(caches, f"{kind}-back", kind).get("last") == "write"
+    caches.delete_group(f"{kind}-back")
+    if kind == "manual":
+        caches.delete_group(kind)
+    delete_snapshot(caches, kind)
+
+
 def test_a_copy_outlives_its_source_and_both_leave_the_archive(region, caches):
     caches.create_group("books", replicas=0)
     fill(connect(primary_of(caches.group("books"))))

@@ -5,6 +5,7 @@
 //! - The file was begun after the save command: it is not the file that existed before.
 //! - The same process had its recorded role and complete data both before and after the save: a replica that has just started
 //!   anew is empty until it has copied its primary, and would save that.
+//! - A replica saves only after it has applied what its primary had when the attempt began, if the primary answers.
 
 use std::fs;
 use std::io;
@@ -27,8 +28,10 @@ use crate::model::{Cache, CacheKind, Desired, Order, Shard, Snapshot, SnapshotSt
 
 /// The timeout for writing an RDB file. It covers a background save that is already in progress, and then the snapshot's own.
 const SAVE_MAX: Duration = Duration::from_secs(3_600);
-/// How long a snapshot waits for the server to have its recorded role and, on a replica, a live link.
+/// How long a snapshot waits for the server to have its recorded role and, on a replica, to catch up over a live link.
 const FIT_MAX: Duration = Duration::from_secs(60);
+/// The timeout for querying the primary's replication offset.
+const PRIMARY_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a server may show no save in progress after it has accepted the save command.
 const IDLE_MAX: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(100);
@@ -47,7 +50,9 @@ enum TakeError {
     },
     #[error("the server could not write its data to its disk")]
     NotSaved,
-    #[error("the server's data is incomplete: it follows no primary, or its role changed")]
+    #[error(
+        "the server's data is incomplete: it follows no primary, lags behind it, or its role changed"
+    )]
     NotWhole,
     #[error("the server restarted during the save")]
     StartedAnew,
@@ -135,8 +140,14 @@ impl Member {
     ) -> Result<JoinSet<Result<ObjectInfo, TakeError>>, StepError> {
         let paths = self.paths()?;
         let client = RedisClient::new(paths.socket(), AGENT_ACCOUNT, &cache.inner_password)?;
+        let leads = shard.primary == Some(self.id.member);
+        let primary = match shard.primary_member().and_then(|member| member.address) {
+            Some(at) if !leads => Some(self.host.reach(cache, at)?),
+            _ => None,
+        };
         let server = Server {
             client,
+            primary,
             memcached: self
                 .engine
                 .as_ref()
@@ -146,7 +157,7 @@ impl Member {
                     }
                     engine::Server::Redis(_) => None,
                 }),
-            leads: shard.primary == Some(self.id.member),
+            leads,
             rdb: paths.rdb(),
             link: self.root.join("snapshot.rdb"),
         };
@@ -219,6 +230,8 @@ impl Member {
 /// The cache server from which a snapshot is taken.
 struct Server {
     client: RedisClient,
+    /// A client of the shard's primary, if this server is a replica.
+    primary: Option<RedisClient>,
     /// The socket of a Memcached, whose items are read one by one.
     memcached: Option<PathBuf>,
     /// Whether the catalog names this cache server as its shard's primary.
@@ -290,18 +303,33 @@ impl Server {
         self.is_fit(&info).then_some(()).ok_or(TakeError::NotWhole)
     }
 
+    /// The replication offset that a replica must reach before it saves. A live link is not enough: after a full sync, the primary
+    /// holds back its stream for up to a second. None if the primary does not answer, as the replica may be the best copy left.
+    async fn primary_offset(&self) -> Option<u64> {
+        let info = self.primary.as_ref()?.info();
+        let error = match tokio::time::timeout(PRIMARY_TIMEOUT, info).await {
+            Ok(Ok(info)) => return Some(info.offset),
+            Ok(Err(error)) => error.to_string(),
+            Err(elapsed) => elapsed.to_string(),
+        };
+        tracing::warn!(%error, "the primary does not answer: the snapshot may lack its last writes");
+        None
+    }
+
     /// Waits until the Redis server has its shard's current data, and starts a background save. Returns the server's run id, and
     /// the inode and modification time of its previous RDB file.
     async fn begin(&self) -> Result<(String, Option<Identity>), TakeError> {
+        let offset_min = self.primary_offset().await.unwrap_or(0);
         let mut unfit_since = Instant::now();
         loop {
             let info = self.client.info().await?;
-            if self.is_fit(&info) {
+            let is_ready = self.is_fit(&info) && info.offset >= offset_min;
+            if is_ready {
                 unfit_since = Instant::now();
             } else if unfit_since.elapsed() > FIT_MAX {
                 return Err(TakeError::NotWhole);
             }
-            if self.is_fit(&info) && !info.saving {
+            if is_ready && !info.saving {
                 let before = identity(&self.rdb)?;
                 // Send the save command over the same connection as the `INFO` above. It then reaches the server process that was
                 // just checked, or fails.
