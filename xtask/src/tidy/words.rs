@@ -13,13 +13,17 @@ const WORDS: [&str; 3] = [
 /// The substrings that are forbidden anywhere in Rust files.
 const PARTS: [&str; 2] = [concat!("todo", "!("), concat!("#[ig", "nore")];
 /// Names that Rust code must not declare, each with the usual ones. CONTRIBUTING.md has the whole table.
-const NAMES: [(&str, &str); 8] = [
+const NAMES: [(&str, &str); 4] = [
     ("asked", "request, requested"),
-    ("judge", "evaluate, authorize, check"),
-    ("keeper", "a noun for its job"),
     ("look", "poll"),
     ("shown", "view"),
     ("tell", "report, notify"),
+];
+/// Words that must not be any part of a declared snake-case name, a test's name included.
+const NAME_PARTS: [(&str, &str); 5] = [
+    ("judge", "evaluate, authorize, check"),
+    ("keeper", "a noun for its job"),
+    ("moment", "point in time, timestamp"),
     ("tend", "reconcile"),
     ("told", "reported, event"),
 ];
@@ -63,16 +67,18 @@ fn lacks_subject(line: &str) -> bool {
         && matches!(words.next(), Some("What" | "Who" | "Whom"))
 }
 
-/// The entry of [`NAMES`] for a variable, function or type that this line declares.
+/// The entry of [`NAMES`] or [`NAME_PARTS`] for a variable, constant, function or type that this line declares.
 fn unusual_name(line: &str) -> Option<(&'static str, &'static str)> {
     let code = line.split(['"', '/']).next()?;
     let words =
         Vec::from_iter(code.split(|letter: char| !letter.is_alphanumeric() && letter != '_'));
-    words.windows(2).find_map(|pair| {
-        let declares = matches!(pair[0], "let" | "mut" | "fn" | "struct" | "enum" | "trait");
-        NAMES
-            .into_iter()
-            .find(|(name, _)| declares && pair[1].eq_ignore_ascii_case(name))
+    let keywords = ["let", "mut", "const", "fn", "struct", "enum", "trait"];
+    let mut declarations = words.windows(2).filter(|pair| keywords.contains(&pair[0]));
+    declarations.find_map(|pair| {
+        let declared = pair[1].to_ascii_lowercase();
+        let has_part = |word: &str| declared.split('_').any(|part| part == word);
+        let whole = NAMES.into_iter().find(|(name, _)| declared == *name);
+        whole.or_else(|| NAME_PARTS.into_iter().find(|(word, _)| has_part(word)))
     })
 }
 
@@ -107,11 +113,13 @@ mod tests {
 
     #[test]
     fn a_declared_name_must_be_the_fields() {
-        let code =
-            "let mut told = 1;\npub struct Shown;\nfn look_up() {}\n// let told\nasked_at = 1;\n";
+        let code = concat!(
+            "let mut told = 1;\npub struct Shown;\nconst ROUNDS_UNTIL_TOLD: u8 = 1;\n",
+            "fn look_up() {}\n// let told\nasked_at = 1;\nfn extend_lease() {}\n",
+        );
         let mut report = Report::default();
         check(&Tree::of(&[("a.rs", code), ("b.py", code)]), &mut report);
         let places: Vec<&str> = report.errors().iter().map(|f| f.place.as_str()).collect();
-        assert_eq!(places, ["a.rs:1", "a.rs:2"]);
+        assert_eq!(places, ["a.rs:1", "a.rs:2", "a.rs:3"]);
     }
 }

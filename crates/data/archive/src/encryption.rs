@@ -98,7 +98,7 @@ impl Archive {
     /// # Errors
     /// As [`Archive::fetch_file`] and [`Archive::store_file`]. The object stays readable whatever happens.
     pub async fn encrypt_object(&self, name: &ObjectName, key: &Key) -> Result<bool, ArchiveError> {
-        self.check_writable("sealing", name)?;
+        self.check_writable("encrypting", name)?;
         let old = self.described(name).await?;
         if !self.owned().await?.contains(&old.data.mark()) {
             return Ok(false);
@@ -109,7 +109,7 @@ impl Archive {
             self.sync_way(&self.description_key(name)).await?;
             match self.store().delete(&self.data_key(name, &plain)).await {
                 Err(error) if !is_not_found(&error) => {
-                    return Err(self.failed_write("sealing", name, error));
+                    return Err(self.failed_write("encrypting", name, error));
                 }
                 _ => {}
             }
@@ -131,7 +131,7 @@ impl Archive {
             info: old.info,
         };
         let input = Input::Object(Box::new(self.read(name, old).await?));
-        let mut source = Source::new(input, self.doing("sealing", name), Some(key.clone()));
+        let mut source = Source::new(input, self.doing("encrypting", name), Some(key.clone()));
         let data = self.data_key(name, &new.data);
         let meta = self.description_key(name);
         self.upload(name, &data, &mut source).await?;
@@ -149,14 +149,14 @@ impl Archive {
         }
         let put = self.store().put(&meta, new.encode().into()).await;
         put.map(|_| true)
-            .map_err(|error| self.failed_write("sealing", name, error))
+            .map_err(|error| self.failed_write("encrypting", name, error))
     }
 
     pub(crate) fn key_for(&self, name: &ObjectName) -> Result<Option<Key>, ArchiveError> {
         self.keys
             .for_object(name)
             .map_err(|detail| ArchiveError::Refused {
-                doing: self.doing("sealing", name),
+                doing: self.doing("encrypting", name),
                 detail,
             })
     }

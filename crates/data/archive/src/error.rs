@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_and_a_closed_folder_are_told_apart() {
+    fn a_full_disk_and_a_closed_folder_are_distinguished() {
         let error = ArchiveError::store("x")(local(io::ErrorKind::StorageFull.into()));
         assert!(matches!(error, ArchiveError::NoSpace { .. }), "{error:?}");
         let error = ArchiveError::store("x")(local(io::ErrorKind::PermissionDenied.into()));

@@ -265,7 +265,7 @@ async fn a_changed_object_is_found_when_it_is_fetched() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn failures_of_the_server_are_told_apart_and_show_no_secret() {
+async fn failures_of_the_server_are_distinguished_and_show_no_secret() {
     let stage = Stage::set().await;
     let source = stage.file("source", b"bytes");
     let store = async || {

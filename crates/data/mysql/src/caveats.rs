@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn statements_are_told_apart() {
+    fn statements_are_distinguished() {
         for (sql, caveat) in [
             (
                 "CREATE TABLE t (n int) ENGINE=MEMORY",

@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn an_installation_that_was_unpacked_somewhere_is_told_where_it_is() {
+    fn an_installation_that_was_unpacked_somewhere_is_given_its_path() {
         let folder = tempfile::tempdir().unwrap();
         let base = folder.path().canonicalize().unwrap();
         for inner in ["bin", "scripts", "share/english"] {

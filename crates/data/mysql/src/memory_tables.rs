@@ -19,7 +19,7 @@ use crate::flavour::Flavour;
 use crate::paths::any_table_file;
 use crate::running::RunningMysql;
 
-const LOOKING: &str = "look for MEMORY tables";
+const SEARCHING: &str = "look for MEMORY tables";
 /// A scratch database that the binlog ignores, used while opening MEMORY tables. MySQL logs their implicit `TRUNCATE` from an
 /// internal session, which respects only the opener's default database.
 const UNLOGGED_DATABASE: &str = "rds_unlogged_start";
@@ -46,14 +46,14 @@ pub(crate) async fn note_in_clone(server: &RunningMysql) -> Result<(), EngineErr
 pub(crate) async fn forget_dropped(server: &RunningMysql) -> Result<(), EngineError> {
     let note = server.paths().data().join(CLONED);
     if note.exists() && !is_any_left(server).await? {
-        durable::remove(&note).map_err(EngineError::io(LOOKING))?;
+        durable::remove(&note).map_err(EngineError::io(SEARCHING))?;
     }
     Ok(())
 }
 
 async fn is_any_left(server: &RunningMysql) -> Result<bool, EngineError> {
     let found = server
-        .ask(LOOKING, &format!("SELECT 1 {TABLES} LIMIT 1"))
+        .ask(SEARCHING, &format!("SELECT 1 {TABLES} LIMIT 1"))
         .await?;
     Ok(!found.is_empty())
 }

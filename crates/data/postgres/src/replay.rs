@@ -219,7 +219,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_moment_is_written_as_the_configuration_has_it() {
+    fn a_point_in_time_is_written_as_the_configuration_has_it() {
         let at = UnixMillis::from_iso8601("2026-11-24T10:00:07.25Z").unwrap();
         assert_eq!(timestamp(at), "2026-11-24 10:00:07.250+00");
     }

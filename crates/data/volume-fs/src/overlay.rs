@@ -312,7 +312,7 @@ mod tests {
             .write(vec![bytes(2, 1, b"Y")], Point::Consistent)
             .unwrap();
         assert_eq!(&overlay.read(PageId(2)).unwrap()[..5], b"\0Y\0\0\0");
-        assert_eq!(overlay.bytes_used(), 2 * 4096, "the room is used again");
+        assert_eq!(overlay.bytes_used(), 2 * 4096, "the space is reused");
         let beyond = overlay.write(vec![bytes(100, 0, b"x")], Point::Consistent);
         assert_eq!(beyond, Err(PagesError::BeyondEnd(PageId(100))));
     }

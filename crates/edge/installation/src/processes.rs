@@ -206,7 +206,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn servers_are_told_from_their_guards_and_their_children() {
+    fn servers_are_distinguished_from_their_guards_and_their_children() {
         let postgres = [
             "/usr/lib/postgresql/15/bin/postgres",
             "-D",

@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_rollback_that_the_server_tells_is_a_failure() {
+    fn only_a_rollback_that_the_server_reports_is_a_failure() {
         let says = says_rolled_back;
         assert!(says(
             Some(Severity::Error),

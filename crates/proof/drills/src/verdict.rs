@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kept_promise_exits_with_zero_and_tells_the_times() {
+    fn a_kept_promise_exits_with_zero_and_reports_the_times() {
         let verdict = verdict(&[0, 1, 2], &[50, 99, 2_600]);
         assert_eq!(verdict.exit_status(), EXIT_KEPT);
         assert_eq!(verdict.fault_to_first_ack_ms, Some(2_500));

@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_of_one_moment_have_one_sum() {
+    fn reads_of_one_point_in_time_have_one_sum() {
         let verdict = check(&[&[("a", 100), ("b", 0)], &[("a", -20), ("b", 120)]]);
         assert!(verdict.is_kept());
         assert_eq!(verdict.reads, 2);

@@ -201,7 +201,7 @@ fn a_voter_with_less_of_the_log_makes_way() {
 
 /// Regression test: a follower never learned of the last commit, and the leader never learned of a voter's higher term.
 #[test]
-fn who_missed_the_last_message_is_told_again() {
+fn a_missed_last_message_is_sent_again() {
     check([47, 87].into_iter());
 }
 

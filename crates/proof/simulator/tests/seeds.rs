@@ -147,7 +147,7 @@ fn one_seed() {
 }
 
 #[test]
-fn the_same_seed_tells_the_same_story() {
+fn the_same_seed_gives_the_same_history() {
     let one = run_seed(7, Rules::default());
     let other = run_seed(7, Rules::default());
     assert_eq!(

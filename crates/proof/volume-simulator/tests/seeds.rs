@@ -192,7 +192,7 @@ fn two_copies_that_lost_what_they_had_synced_are_too_many() {
 /// Segments answer a reader that opens a snapshot at different times, so one protection group may lack records that another later
 /// reports as durable. A recovery is safe from this, because it fences older writers first.
 #[test]
-fn a_view_of_answers_of_different_moments_is_caught() {
+fn a_view_of_answers_of_different_points_in_time_is_caught() {
     let rules = Rules {
         polls_once: true,
         without_page_holders: true,

@@ -251,7 +251,7 @@ mod tests {
     use quorate_volume::protocol::{Lsn, VolumeEpoch};
 
     #[test]
-    fn bytes_sent_are_told_for_each_byte_of_log() {
+    fn bytes_sent_are_reported_for_each_byte_of_log() {
         let log = |payload_bytes, sent_bytes| LogStatus {
             epoch: VolumeEpoch(1),
             vcl: Lsn(1),
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn progress_without_an_end_tells_what_is_done() {
+    fn progress_without_an_end_reports_what_is_done() {
         let reported = |done, total| progress(Progress { done, total });
         assert_eq!(reported(7, 0), "7 pages");
         assert_eq!(reported(7, 9), "7 of 9 pages");

@@ -79,23 +79,23 @@ impl LeaderCalls {
                     Ok(FromLeader::Answer(answer)) => return Ok(answer),
                     Ok(FromLeader::Elsewhere(to)) => {
                         last_reason = format!("{node} does not lead");
-                        self.believe(to.as_ref(), at);
+                        self.choose_next(to.as_ref(), at);
                     }
                     Ok(FromLeader::NoQuorum(why)) if repeat == Repeat::Never => {
-                        self.believe(None, at);
+                        self.choose_next(None, at);
                         return Err(CatalogError::Unavailable(why));
                     }
                     Err(e @ CallError::NoAnswer { .. }) if repeat == Repeat::Never => {
-                        self.believe(None, at);
+                        self.choose_next(None, at);
                         return Err(CatalogError::Unavailable(e.to_string()));
                     }
                     Ok(FromLeader::NoQuorum(why)) => {
                         last_reason = why;
-                        self.believe(None, at);
+                        self.choose_next(None, at);
                     }
                     Err(e) => {
                         last_reason = e.to_string();
-                        self.believe(None, at);
+                        self.choose_next(None, at);
                     }
                 }
             }
@@ -125,7 +125,7 @@ impl LeaderCalls {
     }
 
     /// Chooses the next voter to try: the one named as leader, or else the one after `tried`.
-    fn believe(&self, named: Option<&Voter>, tried: usize) {
+    fn choose_next(&self, named: Option<&Voter>, tried: usize) {
         let named = named.and_then(|v| self.voters.iter().position(|known| known.node == v.node));
         let mut believed = self.believed.lock().expect("no holder panics");
         *believed = named.unwrap_or(tried + 1) % self.voters.len();

@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn of_two_that_choose_a_port_at_the_same_moment_one_gets_it() {
+    async fn of_two_that_choose_a_port_at_the_same_time_one_gets_it() {
         let catalog = Catalog::in_memory();
         let seen = PortTable::read(&catalog).await.unwrap();
         let one = endpoint(&seen, "rds:one", 5432).unwrap();

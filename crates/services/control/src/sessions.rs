@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_renewal_is_news_when_it_tells_something_else_or_was_missed() {
+    fn a_renewal_is_news_when_its_report_differs_or_it_was_missed() {
         let start = Instant::now();
         let mut table = table(start);
         let lag = |ms: u8| Observations::from([(String::from("lag"), vec![ms].into())]);

@@ -386,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_leader_no_distance_is_told() {
+    fn without_a_leader_no_distance_is_reported() {
         let view = survey(&[('b', counted(false, 100, vec![]))]);
         assert_eq!((view.leader, view.items), (None, 100));
         assert!(view.replicas.iter().all(|r| r.lag_entries.is_none()));

@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failover_is_told_with_its_times() {
+    fn a_failover_is_reported_with_its_times() {
         let watch = watched(vec![
             (100, sight("a", true, 2)),
             (1_300, sight("b", false, 0)),
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_look_proves_nothing() {
+    fn a_failed_poll_proves_nothing() {
         let watch = watched(vec![(100, sight("a", true, 2)), (2_100, None)]);
         let finding = watch.finding("db", false);
         assert!(!finding.has_passed);

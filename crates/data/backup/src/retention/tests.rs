@@ -85,7 +85,7 @@ fn a_base_is_due_when_a_chain_has_none_and_once_in_each_window() {
 }
 
 #[test]
-fn a_moment_is_restored_from_the_newest_base_before_it() {
+fn a_point_in_time_is_restored_from_the_newest_base_before_it() {
     let (backup, bases) = with_gap();
     let at = |hours, days| decide_restore(&backup, &bases, days, ago(hours), NOW);
     for (hours, wanted, folders) in [
@@ -135,7 +135,7 @@ fn expiry(days: u32) -> Option<(String, String, usize)> {
 }
 
 #[test]
-fn what_is_too_old_goes_and_what_the_first_moment_needs_stays() {
+fn what_is_too_old_goes_and_what_the_first_point_in_time_needs_stays() {
     assert_eq!(expiry(35), None);
     // 72 hours ago is between the first two base backups: the first one is needed.
     assert_eq!(expiry(3), None);

@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_cluster_there_is_nothing_to_tell() {
+    fn without_a_cluster_there_is_nothing_to_report() {
         let mut replies = Replies::default();
         let mut out = Vec::new();
         replies.take(

@@ -72,7 +72,7 @@ fn a_change_stays_until_every_tap_has_released_it() {
 }
 
 #[test]
-fn a_prepared_transaction_holds_the_settled_moment_back_and_keeps_its_stamp() {
+fn a_prepared_transaction_holds_the_settled_point_in_time_back_and_keeps_its_stamp() {
     let home = Home::open();
     let partition = home.base(1);
     let ops = [set("a", 1)];

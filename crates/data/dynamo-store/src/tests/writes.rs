@@ -225,7 +225,7 @@ fn expired_items_are_found_in_order_and_deleted_if_they_still_are() {
 }
 
 #[test]
-fn another_expiry_attribute_is_indexed_from_what_is_there() {
+fn another_ttl_attribute_is_indexed_from_existing_items() {
     let home = Home::open();
     let partition = home.base(1);
     write(

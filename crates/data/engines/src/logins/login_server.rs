@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_question_reaches_the_judge_with_its_member_and_no_other() {
+    async fn a_request_reaches_the_authorizer_with_its_member_and_no_other() {
         let account = EngineAccount::resolve(None).unwrap();
         let login_server = LoginServer::open(&account).unwrap();
         let port = login_server.port();

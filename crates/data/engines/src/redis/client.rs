@@ -25,17 +25,17 @@ const ANSWER_WAIT: Duration = Duration::from_secs(3);
 
 /// A connection to a server, made when it is needed and again when it broke.
 pub struct RedisClient {
-    way: Way,
+    connector: Connector,
     kept: Mutex<Option<MultiplexedConnection>>,
 }
 
-enum Way {
+enum Connector {
     Plain(Box<Client>),
-    Tls(Box<TlsWay>),
+    Tls(Box<TlsSettings>),
 }
 
 /// Connection settings for a TLS-only server, verified against the region's CA.
-struct TlsWay {
+struct TlsSettings {
     at: SocketAddr,
     login: RedisConnectionInfo,
     connector: TlsConnector,
@@ -71,7 +71,7 @@ impl RedisClient {
             let address = ConnectionAddr::Tcp(at.ip().to_string(), at.port());
             return RedisClient::plain(address, account, password);
         };
-        let way = TlsWay {
+        let tls = TlsSettings {
             at,
             login: login(account, password),
             connector: connector(ca_pem).map_err(|e| EngineError::Unexpected {
@@ -79,7 +79,7 @@ impl RedisClient {
                 answer: e.to_string(),
             })?,
         };
-        Ok(RedisClient::by(Way::Tls(Box::new(way))))
+        Ok(RedisClient::with_connector(Connector::Tls(Box::new(tls))))
     }
 
     fn plain(
@@ -92,12 +92,14 @@ impl RedisClient {
             .map(|info| info.set_redis_settings(login(account, password)))
             .and_then(Client::open)
             .map_err(EngineError::redis("open a client"))?;
-        Ok(RedisClient::by(Way::Plain(Box::new(client))))
+        Ok(RedisClient::with_connector(Connector::Plain(Box::new(
+            client,
+        ))))
     }
 
-    fn by(way: Way) -> RedisClient {
+    fn with_connector(connector: Connector) -> RedisClient {
         RedisClient {
-            way,
+            connector,
             kept: Mutex::new(None),
         }
     }
@@ -110,13 +112,13 @@ impl RedisClient {
         let config = AsyncConnectionConfig::new()
             .set_connection_timeout(Some(ANSWER_WAIT))
             .set_response_timeout(Some(ANSWER_WAIT));
-        let made = match &self.way {
-            Way::Plain(client) => {
+        let made = match &self.connector {
+            Connector::Plain(client) => {
                 client
                     .get_multiplexed_async_connection_with_config(&config)
                     .await?
             }
-            Way::Tls(way) => tokio::time::timeout(ANSWER_WAIT, way.connect(config))
+            Connector::Tls(tls) => tokio::time::timeout(ANSWER_WAIT, tls.connect(config))
                 .await
                 .unwrap_or_else(|_| Err(late()))?,
         };
@@ -201,7 +203,7 @@ impl RedisClient {
     /// # Errors
     /// [`EngineError::Redis`].
     pub(crate) async fn subscribe(&self, channels: &[&str]) -> Result<PubSub, EngineError> {
-        let Way::Plain(client) = &self.way else {
+        let Connector::Plain(client) = &self.connector else {
             return Err(EngineError::Unexpected {
                 doing: String::from("SUBSCRIBE"),
                 answer: String::from("only a server's own socket can be subscribed to"),
@@ -333,7 +335,7 @@ impl RedisClient {
     }
 }
 
-impl TlsWay {
+impl TlsSettings {
     async fn connect(
         &self,
         config: AsyncConnectionConfig,

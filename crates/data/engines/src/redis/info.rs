@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_and_a_primary_are_told_apart() {
+    fn a_replica_and_a_primary_are_distinguished() {
         let text = "# Replication\r\nrole:slave\r\nmaster_host:127.0.1.1\r\nmaster_port:20001\r\n\
             master_link_status:up\r\nmaster_sync_in_progress:0\r\nslave_repl_offset:140\r\n\
             master_last_io_seconds_ago:3\r\nmaster_repl_offset:140\r\n# Memory\r\nused_memory:1024\r\nloading:0\r\n";

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_head_of_a_program_tells() {
+    fn the_header_of_a_program_names_its_processor() {
         let mut start = [0; Processor::BYTES];
         assert_eq!(Processor::of(&start).to_string(), "no processor");
         start[..6].copy_from_slice(b"\x7fELF\x02\x01");

@@ -60,7 +60,7 @@ fn chosen(legs: &[&[BinlogFile]], has: u64, to_ms: Option<u64>) -> io::Result<Ve
 }
 
 #[test]
-fn a_copy_gets_what_it_lacks_up_to_the_moment() {
+fn a_copy_gets_what_it_lacks_up_to_the_point_in_time() {
     let folder = tempfile::tempdir().unwrap();
     for (has, to_ms, wanted) in [
         (1, None, &[(2, 11), (3, 12), (4, 13)][..]),
@@ -93,7 +93,7 @@ fn what_only_a_dead_leader_had_is_left_out() {
 }
 
 #[test]
-fn a_time_that_a_session_has_set_ends_no_restore_to_a_later_moment() {
+fn a_time_that_a_session_has_set_ends_no_restore_to_a_later_point_in_time() {
     let folder = tempfile::tempdir().unwrap();
     let mut early = file(folder.path(), "1", 0, &[10, 29, 11]);
     early.early_bytes = fs::metadata(&early.path).unwrap().len();

@@ -147,7 +147,7 @@ fn wait<T>(future: impl Future<Output = T>) -> T {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_cancels_a_commit_that_waits_has_nobody_told_of_it() {
+async fn a_cancelled_commit_that_waits_is_not_acknowledged() {
     let pair = pair().await;
     send(&pair.following, Signal::SIGSTOP);
     std::thread::scope(|scope| {

@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_words_of_the_check_that_failed_are_told() {
+    fn the_words_of_the_check_that_failed_are_reported() {
         let said = "Checking cluster versions                    ok\n\
                     Checking for prepared transactions           fatal\n\n\
                     The source cluster contains prepared transactions\nFailure, exiting\n";
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_log_its_last_error_is_told() {
+    fn of_a_log_its_last_error_is_reported() {
         let said = "Restoring database schemas in the new cluster\n*failure*\n\n\
                     Consult the last few lines of \"/x/pg_upgrade_dump_5.log\" for\n\
                     the probable cause of the failure.\nFailure, exiting";
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_that_lies_in_a_file_is_told_too() {
+    fn a_list_that_lies_in_a_file_is_reported_too() {
         let said = "Checking data type usage    failed check: Checking for reg* data types in user tables\n\n\
                     A list of the problem columns is in the file:\n    /x/tables_using_reg.txt\nFailure, exiting";
         let file = "In database: app\n  public.t.col\n3\n4\n5\n6";

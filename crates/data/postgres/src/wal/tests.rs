@@ -98,7 +98,7 @@ fn a_snapshot_has_a_place_unless_it_sees_commits_in_another_order() {
 }
 
 #[test]
-fn a_restore_ends_with_the_last_transaction_before_its_moment() {
+fn a_restore_ends_with_the_last_transaction_before_its_point_in_time() {
     let mut log = Log::default();
     let backup_end = log.add((XLOG, BACKUP_END), &[0; 8]);
     log.add((XLOG, SWITCH), &[]);
@@ -140,7 +140,7 @@ fn a_record_that_a_crash_cut_short_is_passed_over() {
 }
 
 #[test]
-fn the_highest_limits_before_the_moment_are_found() {
+fn the_highest_limits_before_the_point_in_time_are_found() {
     let mut log = Log::default();
     for (connections, second) in [(300_u32, 10), (100, 20), (900, 30)] {
         log.commit(second);

@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn moments_are_kept_at_a_distance_and_the_newest_one_always() {
+    fn points_in_time_are_kept_at_a_distance_and_the_newest_one_always() {
         let found = marks_after(&[
             (1, 0),
             (2, 10),
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn a_vdl_that_is_told_again_and_a_clock_that_goes_back_change_nothing() {
+    fn a_vdl_that_is_reported_again_and_a_clock_that_goes_back_change_nothing() {
         assert_eq!(marks_after(&[(4, 500), (4, 900), (3, 900)]), [(4, 500)]);
         assert_eq!(marks_after(&[(4, 500), (5, 100)]), [(4, 500), (5, 500)]);
     }

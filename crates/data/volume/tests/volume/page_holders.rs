@@ -48,7 +48,7 @@ async fn each_node_has_the_pages_once_also_after_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_segment_whose_keeper_is_gone_fetches_the_pages() {
+async fn a_segment_whose_page_holder_is_gone_fetches_the_pages() {
     let (mut region, _volume) = in_pages().await;
     let group = region.layout.groups.values_mut().next().unwrap();
     group.membership = group.membership.doubled(0, 6).unwrap();
@@ -77,7 +77,7 @@ async fn a_damaged_page_is_mended_from_another_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_segment_beside_a_keeper_that_stays_copies_no_pages() {
+async fn a_new_segment_beside_a_page_holder_that_stays_copies_no_pages() {
     let (mut region, volume) = in_pages().await;
     let vdl = volume.status().vdl;
     region.wait_for(|status| status.coalesced == vdl, 'a').await;

@@ -33,7 +33,7 @@ async fn a_view_stays_at_its_point_while_the_writer_goes_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_acknowledged_is_found_where_nobody_writes_and_nobody_was_told() {
+async fn acknowledged_writes_are_found_where_nobody_writes_and_nobody_was_notified() {
     let mut region = Region::start().await;
     let volume = region.open(1).await.unwrap();
     let reported = blocking(move || {

@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_panic_is_told_to_who_waits() {
+    async fn a_panic_is_reported_to_the_waiter() {
         let broken = Finished::new(async {
             if true {
                 panic!("as a broken service does");

@@ -386,7 +386,7 @@ async fn connections_that_say_nothing_keep_nobody_out() {
 }
 
 #[tokio::test]
-async fn one_more_than_can_be_answered_is_told_at_once() {
+async fn one_more_than_can_be_answered_is_refused_at_once() {
     let listener = start_listener(|c| c.connections_max = 2).await;
     let mut answered = Vec::new();
     for _ in 0..2 {
@@ -430,7 +430,7 @@ async fn oversized_headers_are_refused() {
 }
 
 #[tokio::test]
-async fn slow_clients_are_told_and_closed() {
+async fn slow_clients_get_an_error_and_are_closed() {
     let listener = start_listener(|c| (c.header_timeout_ms, c.body_timeout_ms) = (200, 200)).await;
     for begun in [
         "POST / HTTP/1.1\r\nhost: ",

@@ -440,7 +440,7 @@ async fn connections_are_spread_and_only_those_to_a_target_that_went_are_cut() {
 }
 
 #[tokio::test]
-async fn a_configuration_endpoint_tells_the_nodes_and_carries_the_rest() {
+async fn a_configuration_endpoint_lists_the_nodes_and_relays_other_commands() {
     let world = world(|_| {}, None);
     let (port, node) = world.endpoint(EndpointProtocol::Memcached).await;
     let at = node.local_addr().unwrap();

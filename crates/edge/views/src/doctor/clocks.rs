@@ -98,7 +98,7 @@ fn assess(apart: &[(NodeId, Option<u64>)]) -> Finding {
         _ => Finding::ok(
             CHECK,
             format!(
-                "{} of {} nodes told their time. None is more than a second off.",
+                "{} of {} nodes reported their time. None is more than a second off.",
                 reported.count(),
                 apart.len()
             ),

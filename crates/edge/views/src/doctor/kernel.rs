@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_old_kernel_is_told_what_it_lacks() {
+    fn an_old_kernels_missing_features_are_reported() {
         assert!(
             of_release("5.10.0-35-amd64")
                 .found

@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_volume_tells_of_its_log_and_of_each_segment_that_answers() {
+    fn a_volume_reports_its_log_and_each_segment_that_answers() {
         let volume = ClusterVolume {
             cluster: "books".into(),
             resource_id: "cluster-X".into(),

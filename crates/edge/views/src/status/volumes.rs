@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn segments_of_a_node_that_does_not_tell_are_away() {
+    fn segments_of_a_node_that_does_not_report_are_away() {
         let a = node('a');
         let b = node('b');
         let reports = [

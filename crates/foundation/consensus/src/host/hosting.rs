@@ -31,8 +31,8 @@ use crate::host::post::Hub;
 use crate::host::receive_snapshot::Incoming;
 use crate::host::registry::Registry;
 use crate::host::send_snapshot::SnapshotSender;
+use crate::host::transport::{self, Transport};
 use crate::host::types::{GroupId, Raft};
-use crate::host::way::{self, Way};
 use crate::host::{blocking, proposer, upkeep};
 use crate::types::{Voter, VoterId};
 
@@ -113,8 +113,8 @@ impl Host {
     ) -> Result<Arc<Host>, GroupError> {
         let poison = Arc::new(Poison::default());
         let opened = open_folder(folder, &poison, &config).await?;
-        let way = Way::Caller(caller);
-        Ok(Host::begin(own, folder, config, way, poison, opened).await)
+        let transport = Transport::Caller(caller);
+        Ok(Host::begin(own, folder, config, transport, poison, opened).await)
     }
 
     /// As `open`, in a thread with a simulated clock: the log is on `disk`, calls go through `network`.
@@ -126,7 +126,7 @@ impl Host {
         own: Voter,
         folder: &Path,
         config: HostConfig,
-        network: Arc<dyn way::Network>,
+        network: Arc<dyn transport::Network>,
         disk: Arc<dyn LogDisk>,
     ) -> Result<Arc<Host>, GroupError> {
         let poison = Arc::new(Poison::default());
@@ -135,15 +135,23 @@ impl Host {
         let kept =
             KeptSnapshots::open(&kept_folder(folder), &config.cipher).map_err(unavailable)?;
         let log = SharedLog::simulated(disk, poison.clone(), config.faults.clone());
-        let way = Way::Simulated(network);
-        Ok(Host::begin(own, folder, config, way, poison, (log, incoming, kept)).await)
+        let transport = Transport::Simulated(network);
+        Ok(Host::begin(
+            own,
+            folder,
+            config,
+            transport,
+            poison,
+            (log, incoming, kept),
+        )
+        .await)
     }
 
     async fn begin(
         own: Voter,
         folder: &Path,
         config: HostConfig,
-        way: Way,
+        transport: Transport,
         poison: Arc<Poison>,
         (log, incoming, kept): (SharedLog, Incoming, KeptSnapshots),
     ) -> Arc<Host> {
@@ -152,7 +160,7 @@ impl Host {
         let hub = Arc::new(Hub::new(
             own,
             rand::random(),
-            way,
+            transport,
             config.faults.clone(),
             registry.clone(),
             poison.clone(),

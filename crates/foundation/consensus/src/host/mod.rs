@@ -42,9 +42,9 @@ mod receive_snapshot;
 mod registry;
 mod send_snapshot;
 mod snapshot_file;
+mod transport;
 mod types;
 mod upkeep;
-mod way;
 
 pub use applied::voters_at;
 pub use clock::simulate_clock;
@@ -55,5 +55,5 @@ pub use hosting::{Host, Traffic};
 pub use log::{Change, LogDisk, Rows, Space, leave_alone};
 pub use machine::{Command, DurableMachine};
 pub use read::ReadPermit;
+pub use transport::{Carried, Network};
 pub use types::GroupId;
-pub use way::{Carried, Network};

@@ -22,8 +22,8 @@ use crate::host::log::entries_size;
 use crate::host::messages::{Answer, Ask, BUNDLE, Bundle, BundleAnswer, PULSE, Pulse};
 use crate::host::poison::Poison;
 use crate::host::registry::Registry;
+use crate::host::transport::Transport;
 use crate::host::types::{AppendRequest, AppendResponse, GroupId};
-use crate::host::way::Way;
 use crate::types::{ON_ITS_WAY, Voter, VoterId};
 
 /// Timeout of a host heartbeat.
@@ -52,7 +52,7 @@ pub(crate) struct Heard {
 pub(crate) struct Hub {
     pub(crate) own: Voter,
     pub(crate) pulse: Pulse,
-    pub(crate) way: Way,
+    pub(crate) transport: Transport,
     pub(crate) faults: Arc<Faults>,
     pub(crate) registry: Arc<Registry>,
     pub(crate) poison: Arc<Poison>,
@@ -66,7 +66,7 @@ impl Hub {
     pub(crate) fn new(
         own: Voter,
         incarnation: u64,
-        way: Way,
+        transport: Transport,
         faults: Arc<Faults>,
         registry: Arc<Registry>,
         poison: Arc<Poison>,
@@ -76,7 +76,7 @@ impl Hub {
         Hub {
             own,
             pulse: Pulse { from, incarnation },
-            way,
+            transport,
             faults,
             registry,
             poison,
@@ -123,7 +123,7 @@ impl Hub {
     /// Whether this host may communicate with `peer`. False over a cut link, and for all peers while this host is muted or its
     /// storage has failed, so that they consider it dead.
     pub(crate) fn talks_to(&self, peer: VoterId) -> bool {
-        !self.faults.is_cut(peer) && !self.poison.is_set() && !self.way.is_muted()
+        !self.faults.is_cut(peer) && !self.poison.is_set() && !self.transport.is_muted()
     }
 
     /// Records a peer's heartbeat. True if the peer has a new incarnation.
@@ -351,7 +351,7 @@ impl PeerClient {
             asks,
         };
         let answer: BundleAnswer = hub
-            .way
+            .transport
             .call(
                 &self.peer,
                 BUNDLE,
@@ -436,7 +436,7 @@ impl PeerClient {
         hub.counters.pulses.fetch_add(1, Ordering::Relaxed);
         tokio::spawn(async move {
             let answer: Result<Pulse, CallError> = hub
-                .way
+                .transport
                 .call(&post.peer, PULSE, &hub.pulse, PULSE_TIMEOUT)
                 .await;
             post.pulsing.store(false, Ordering::Release);

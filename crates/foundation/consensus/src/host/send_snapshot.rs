@@ -66,7 +66,7 @@ impl SnapshotSender {
             meta: mark.meta(),
         };
         tracing::info!(%group, %peer, length, "sent a snapshot");
-        hub.way
+        hub.transport
             .call(peer, INSTALL, &install, SNAPSHOT_LOAD_TIMEOUT)
             .await
             .map_err(|e| e.to_string())
@@ -112,7 +112,7 @@ async fn send_pieces(
             bytes,
         };
         let sent = hub
-            .way
+            .transport
             .call::<_, ()>(peer, PIECE, &piece, SNAPSHOT_PIECE_TIMEOUT);
         sent.await.map_err(|e| e.to_string())?;
         if length == 0 {

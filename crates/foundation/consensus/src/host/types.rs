@@ -158,7 +158,7 @@ mod tests {
         }
 
         #[test]
-        fn damaged_commands_are_told_not_read(bytes: Vec<u8>) {
+        fn damaged_commands_are_reported_not_read(bytes: Vec<u8>) {
             let payload = Payload { bytes: bytes.into(), logged: None };
             if let Some(commands) = payload.commands() {
                 prop_assert_eq!(Payload::of(&commands).bytes, payload.bytes);

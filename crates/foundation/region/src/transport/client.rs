@@ -253,8 +253,8 @@ impl Caller {
             .await?;
         if is_near(&stream)? {
             let near = async {
-                let way = self.call(node, address, near::LANE_METHOD, &(), CONNECT_TIMEOUT);
-                near::Way::connect(&way.await.map_err(std::io::Error::other)?).await
+                let ticket = self.call(node, address, near::LANE_METHOD, &(), CONNECT_TIMEOUT);
+                near::Ticket::connect(&ticket.await.map_err(std::io::Error::other)?).await
             };
             match near.await {
                 Ok(near) => return Connection::over_unix(near),

@@ -43,13 +43,13 @@ static OWN_DOORS: Mutex<BTreeMap<OneTimeToken, mpsc::UnboundedSender<DuplexStrea
 /// The details for a same-host connection: the Unix socket's name, the caller's one-time token, and the value that authenticates
 /// the server.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Way {
+pub(super) struct Ticket {
     name: OneTimeToken,
     opens: OneTimeToken,
     answer: OneTimeToken,
 }
 
-impl Way {
+impl Ticket {
     pub(super) async fn connect(&self) -> io::Result<UnixStream> {
         self.enter(UnixStream::connect(path(&self.name)).await?)
             .await
@@ -105,8 +105,8 @@ impl LocalListener {
     }
 
     /// Issues a one-time token to a caller.
-    pub(super) fn expect(&self, requester: Requester) -> Result<Way, String> {
-        let way = Way {
+    pub(super) fn expect(&self, requester: Requester) -> Result<Ticket, String> {
+        let ticket = Ticket {
             name: self.name,
             opens: rand::random(),
             answer: rand::random(),
@@ -118,11 +118,11 @@ impl LocalListener {
         }
         let caller = Awaited {
             requester,
-            answer: way.answer,
+            answer: ticket.answer,
             since: Instant::now(),
         };
-        awaited.insert(way.opens, caller);
-        Ok(way)
+        awaited.insert(ticket.opens, caller);
+        Ok(ticket)
     }
 
     pub(super) async fn accept(&self) -> io::Result<UnixStream> {
@@ -162,18 +162,18 @@ impl LocalListener {
 pub(super) async fn find(link: &Link) -> Option<Connected> {
     let found = timeout(WORD_TIMEOUT, async {
         let answer = link.ask(METHOD, &[]).await.map_err(io::Error::other)?;
-        let way: Way = postcard::from_bytes(&answer).map_err(io::Error::other)?;
-        if let Some(pipe) = way.pipe() {
-            let (reader, writer) = tokio::io::split(way.enter(pipe).await?);
+        let ticket: Ticket = postcard::from_bytes(&answer).map_err(io::Error::other)?;
+        if let Some(pipe) = ticket.pipe() {
+            let (reader, writer) = tokio::io::split(ticket.enter(pipe).await?);
             return io::Result::Ok(Link::over(reader, writer));
         }
-        let (reader, writer) = way.connect().await?.into_split();
+        let (reader, writer) = ticket.connect().await?.into_split();
         Ok(Link::over(reader, writer))
     });
     match found.await {
         Ok(Ok(connected)) => Some(connected),
         Ok(Err(e)) => {
-            tracing::debug!(error = %e, "no shorter way to a node");
+            tracing::debug!(error = %e, "no same-host connection to a node");
             None
         }
         Err(_) => None,

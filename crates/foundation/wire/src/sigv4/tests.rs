@@ -294,7 +294,7 @@ fn a_header_that_describes_the_client_may_be_unsigned() {
 }
 
 #[test]
-fn a_clock_that_is_off_is_told_by_how_much() {
+fn a_skewed_clock_is_reported_with_its_offset() {
     assert!(Owned::rds().verify_at(300).is_ok());
     assert!(Owned::rds().verify_at(-300).is_ok());
     let late = Owned::rds().verify_at(301).unwrap_err();

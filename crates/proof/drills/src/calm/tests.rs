@@ -83,7 +83,7 @@ async fn a_region_that_stays_as_it_is_and_notices_a_pause_is_calm() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failover_a_failed_request_and_a_pause_that_nobody_notices_are_told() {
+async fn a_failover_a_failed_request_and_a_pause_that_nobody_notices_are_reported() {
     let moved = Region {
         changes_after: Some(5),
         ..Region::default()

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_epoch_is_found_again_and_rubbish_is_told() {
+    fn an_epoch_is_found_again_and_rubbish_is_reported() {
         let folder = std::env::temp_dir().join(format!("quorate-opened-{}", std::process::id()));
         fs::create_dir_all(&folder).unwrap();
         assert_eq!(read(&folder).unwrap(), None);

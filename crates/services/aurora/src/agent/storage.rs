@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn no_segment_that_goes_on_is_told_without_a_group() {
+    fn no_segment_that_goes_on_is_reported_without_a_group() {
         let mut watch = StorageWatch::default();
         let start = Instant::now();
         let alone = status(10, 12, [10; 6]);

@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn the_character_set_tells_a_blob_from_a_text() {
+    fn the_character_set_distinguishes_a_blob_from_a_text() {
         for (set, expected) in [
             (63, Cell::Blob(b"a".to_vec())),
             (255, Cell::Text("a".into())),

@@ -3,7 +3,7 @@
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError, Stored, Txn, View};
 
-use crate::model::{Backup, BackupState, Filling, TableRecord, Transfer, Way};
+use crate::model::{Backup, BackupState, Filling, TableRecord, Transfer, TransferKind};
 use crate::routing::{PartitionCalls, RouteError};
 
 /// Chooses and records the point in time that a table's backup captures, unless the backup already has one.
@@ -61,7 +61,7 @@ pub(crate) fn is_read(view: &View, id: &str) -> Result<bool, CatalogError> {
     let restores = |table: &Stored<TableRecord>| matches!(&table.record.filling, Some(Filling::Restore { from, .. }) if from.backup == id);
     let exports = |Stored { record, .. }: &Stored<Transfer>| {
         record.ended.is_none()
-            && matches!(&record.way, Way::Export(export) if export.of.backup == id)
+            && matches!(&record.way, TransferKind::Export(export) if export.of.backup == id)
     };
     Ok(view.list()?.iter().any(restores) || view.list()?.iter().any(exports))
 }

@@ -22,7 +22,8 @@ use crate::backups::site::Site;
 use crate::backups::{archiver, new_index, restore, transfer};
 use crate::messages::FILLS;
 use crate::model::{
-    Backup, BackupKind, BackupState, Filling, IndexNumber, TableRecord, TableStatus, Transfer, Way,
+    Backup, BackupKind, BackupState, Filling, IndexNumber, TableRecord, TableStatus, Transfer,
+    TransferKind,
 };
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -151,8 +152,8 @@ impl Records {
             .chain(indexes)
             .chain(restores.map(|table| Job::Restore(table.id.clone())))
             .chain(transfers.map(|stored| match stored.record.way {
-                Way::Import(_) => Job::Import(stored.id.clone()),
-                Way::Export(_) => Job::Export(stored.id.clone()),
+                TransferKind::Import(_) => Job::Import(stored.id.clone()),
+                TransferKind::Export(_) => Job::Export(stored.id.clone()),
             }))
             .collect())
     }

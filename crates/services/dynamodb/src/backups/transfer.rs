@@ -7,7 +7,7 @@ use quorate_control::{Txn, retry};
 use crate::backups::error::JobError;
 use crate::backups::site::Site;
 use crate::backups::{export, import};
-use crate::model::{DAY_MS, Filling, TableRecord, TableStatus, Tally, Transfer, Way};
+use crate::model::{DAY_MS, Filling, TableRecord, TableStatus, Tally, Transfer, TransferKind};
 
 /// How long a finished transfer's record is kept, as at AWS.
 const KEPT_MS: u64 = 90 * DAY_MS;
@@ -31,8 +31,8 @@ pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
         _ if transfer.ended.is_some() => {
             return Ok(catalog.commit(Txn::new().remove(&stored)).await.map(drop)?);
         }
-        Way::Export(way) => export::export(site, id, transfer, way).await,
-        Way::Import(way) => import::import(site, id, transfer, way).await,
+        TransferKind::Export(way) => export::export(site, id, transfer, way).await,
+        TransferKind::Import(way) => import::import(site, id, transfer, way).await,
     };
     let tally = done.or_else(failed)?;
     // If an import failed only because some items were invalid, the table stays with the valid ones. After any other failure it is
@@ -44,7 +44,7 @@ pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
     };
     let written = retry(|| async {
         let mut txn = Txn::new().replace(&stored, &ended);
-        if let Way::Import(import) = &transfer.way
+        if let TransferKind::Import(import) = &transfer.way
             && let Some(table) = catalog.read::<TableRecord>(&import.table_name).await?
             && matches!(&table.record.filling, Some(Filling::Import(own)) if own == id)
         {

@@ -270,7 +270,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_base_before_the_earliest_moment_is_kept() {
+    fn the_base_before_the_earliest_point_in_time_is_kept() {
         let base = |attempt, from| Base {
             attempt,
             files: 1,

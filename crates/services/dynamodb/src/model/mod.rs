@@ -29,4 +29,4 @@ pub use table::{
     TtlStatus,
 };
 pub use taps::{Stream, StreamView, TableTaps};
-pub(crate) use transfer::{BucketPlace, Export, Import, Increment, Tally, Transfer, Way};
+pub(crate) use transfer::{BucketPlace, Export, Import, Increment, Tally, Transfer, TransferKind};

@@ -37,11 +37,11 @@ pub(crate) struct Transfer {
     pub(crate) place: BucketPlace,
     pub(crate) began_at: UnixMillis,
     pub(crate) ended: Option<(UnixMillis, Tally)>,
-    pub(crate) way: Way,
+    pub(crate) way: TransferKind,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Way {
+pub(crate) enum TransferKind {
     Export(Export),
     Import(Box<Import>),
 }
@@ -88,8 +88,8 @@ pub(crate) struct Import {
 impl Transfer {
     pub(crate) fn word(&self) -> &'static str {
         match self.way {
-            Way::Export(_) => "export",
-            Way::Import(_) => "import",
+            TransferKind::Export(_) => "export",
+            TransferKind::Import(_) => "import",
         }
     }
 

@@ -299,7 +299,7 @@ impl PartitionCalls {
             biased;
             answer = self.ask(target, question, timeout) => answer,
             leader = self.another_leader(route, at) => {
-                route.believe(&leader);
+                route.cache_leader(&leader);
                 self.silent.note(&target.node, true);
                 Err(CallError::NoAnswer {
                     node: target.node.clone(),
@@ -370,7 +370,7 @@ fn note_refusal(
 ) -> Result<String, RouteError> {
     match refusal {
         Refusal::NotLeader(Some(node)) if route.replicas[tried].node != node => {
-            route.believe(&node);
+            route.cache_leader(&node);
             Ok(format!("{node} is reported as the leader"))
         }
         Refusal::NotLeader(_) => {

@@ -47,7 +47,7 @@ impl PartitionRoute {
     }
 
     /// Caches this node as the partition's leader.
-    pub fn believe(&self, node: &NodeId) {
+    pub fn cache_leader(&self, node: &NodeId) {
         if let Some(at) = self.replicas.iter().position(|t| t.node == *node) {
             self.leader.store(at, Ordering::Relaxed);
         }
@@ -265,6 +265,6 @@ fn route_of(
     let leader = earlier
         .and_then(|e| e.replicas.get(e.believed_leader()))
         .map_or(&record.preferred, |t| &t.node);
-    route.believe(leader);
+    route.cache_leader(leader);
     route
 }

@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_a_long_log_the_end_is_told() {
+    fn of_a_long_log_the_end_is_reported() {
         let log = "a\nb\n\n *** FATAL CONFIG FILE ERROR ***\nat line 3\n>>> 'x'\nBad directive\n";
         assert_eq!(last_words(log), "at line 3 >>> 'x' Bad directive");
         assert_eq!(

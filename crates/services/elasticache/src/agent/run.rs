@@ -40,7 +40,7 @@ pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
     if let Some(task) = sentinels
         && let Err(e) = task.await
     {
-        tracing::error!(error = %e, "the Sentinels' keeper did not stop cleanly");
+        tracing::error!(error = %e, "the Sentinels' supervisor did not stop cleanly");
     }
 }
 

@@ -91,7 +91,7 @@ async fn a_limit_begins_above_what_an_instance_holds() {
 }
 
 #[tokio::test]
-async fn little_free_is_told_once_and_comes_to_an_end() {
+async fn little_free_is_reported_once_and_comes_to_an_end() {
     let fresh = instance(None, StorageState::of_new()).await;
     assert_eq!(decide(&fresh, 17 * GIB, 0), None);
     assert_eq!(decide(&fresh, 18 * GIB, 0), Some(StorageStep::Low));
@@ -156,7 +156,7 @@ async fn no_growth_reaches_the_threshold_but_the_last_one() {
 }
 
 #[test]
-fn the_last_hour_tells_how_much_came() {
+fn the_last_hour_reports_how_much_came() {
     let mut hour = LastHour::default();
     let began = Instant::now();
     let minutes = |minutes: u64| began + Duration::from_secs(minutes * 60);

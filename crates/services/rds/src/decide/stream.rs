@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn moments_of_a_stream_are_silence() {
+    fn brief_streaming_counts_as_silence() {
         let polls = (0..14).map(|poll| poll % 3 != 0);
         assert_eq!(watched(polls), (false, Duration::from_secs(13)));
         assert_eq!(watched([false, true, true, true]), (true, Duration::ZERO));

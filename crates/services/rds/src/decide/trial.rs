@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trial_restores_to_the_moment_of_checksums_that_a_restore_can_reach() {
+    fn a_trial_restores_to_the_point_in_time_of_checksums_that_a_restore_can_reach() {
         let late = WAIT_MAX_MS + 1;
         for (outcome, now, expected) in [
             (None, 300, "wait"),

@@ -391,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn mysqls_own_versions_are_told_from_mariadbs() {
+    fn mysqls_own_versions_are_distinguished_from_mariadbs() {
         let own = ApiEngine::Mysql.engine_version(Program::Mysql, "8.4.2");
         assert_eq!(own, "8.4.2");
         assert_eq!(Program::of_version(&own), Program::Mysql);
@@ -413,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clusters_version_tells_mysql_from_mariadb() {
+    fn a_clusters_version_distinguishes_mysql_from_mariadb() {
         let own = ApiEngine::AuroraMysql.engine_version(Program::Mysql, "8.4.2");
         assert_eq!(own, "8.0.mysql_aurora.3.mysql.8.4.2");
         assert_eq!(Program::of_version(&own), Program::Mysql);

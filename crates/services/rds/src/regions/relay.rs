@@ -57,7 +57,7 @@ impl Relay {
         replica: &str,
         (epoch, program): (Epoch, Program),
     ) -> io::Result<Relay> {
-        let way = Arc::new(Way {
+        let forwarder = Arc::new(Forwarder {
             issuer: issuer.clone(),
             view: view.clone(),
             ip,
@@ -71,14 +71,14 @@ impl Relay {
         let listener = TcpListener::bind((ip, 0)).await?;
         Ok(Relay {
             address: listener.local_addr()?,
-            region: way.neighbour.region.clone(),
+            region: forwarder.neighbour.region.clone(),
             epoch,
-            _task: JoinSet::from_iter([way.listen(listener)]),
+            _task: JoinSet::from_iter([forwarder.listen(listener)]),
         })
     }
 }
 
-struct Way {
+struct Forwarder {
     issuer: EngineIssuer,
     view: View,
     ip: IpAddr,
@@ -87,7 +87,7 @@ struct Way {
     program: Program,
 }
 
-impl Way {
+impl Forwarder {
     async fn listen(self: Arc<Self>, listener: TcpListener) {
         let mut connections = JoinSet::new();
         loop {

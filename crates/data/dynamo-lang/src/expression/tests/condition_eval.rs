@@ -249,7 +249,7 @@ fn strings_are_ordered_by_their_bytes() {
 }
 
 #[test]
-fn all_paths_are_told() {
+fn all_paths_are_reported() {
     let text = "a = b.c AND d IN (e, :s) AND size(f) BETWEEN g AND h OR NOT contains(#n, i) AND attribute_exists(j)";
     let condition = Condition::parse(ConditionKind::Filter, text, &mut usual()).unwrap();
     let names: Vec<&str> = condition

@@ -18,7 +18,7 @@ fn simple(text: &str) -> Result<KeyCondition, String> {
 }
 
 #[test]
-fn hash_and_range_are_told_apart() {
+fn hash_and_range_are_distinguished() {
     use SortCondition::*;
     for (text, range) in [
         ("a = :s", None),

@@ -57,7 +57,7 @@ fn a_segment_is_filled_from_pages_and_records() {
 }
 
 #[test]
-fn a_damaged_page_is_told_and_mended() {
+fn a_damaged_page_is_reported_and_mended() {
     let fixture = Fixture::new();
     fixture.append(vec![
         create(0),

@@ -138,7 +138,7 @@ fn a_damaged_record_cuts_its_own_segment() {
 }
 
 #[test]
-fn a_damaged_state_is_told() {
+fn a_damaged_state_is_reported() {
     let fixture = three_batches();
     let file = fs::read(log_files(fixture.folder.path()).pop().unwrap()).unwrap();
     for reported in after_a_flip(&fixture, place(&file, "state-1")) {
@@ -195,7 +195,7 @@ fn after_a_flipped_bit_what_is_left_is_true_and_stays() {
 }
 
 #[test]
-fn what_is_told_ends_with_a_state() {
+fn reported_damage_is_cleared_by_a_state_entry() {
     let mut fixture = three_batches();
     let file = log_files(fixture.folder.path()).pop().unwrap();
     let mut bytes = fs::read(&file).unwrap();
@@ -239,7 +239,7 @@ fn a_missing_file_in_the_middle_is_damage() {
 }
 
 #[test]
-fn a_damaged_row_about_a_segment_loses_its_pages_and_is_told() {
+fn a_damaged_row_about_a_segment_loses_its_pages_and_is_reported() {
     let mut fixture = Fixture::new();
     fixture.append(vec![create(0), state(0, "s"), record(0, 1, 0, image("1"))]);
     fixture.coalesce(0, 1, 1);
@@ -271,7 +271,7 @@ fn a_file_of_a_later_build_is_refused() {
 }
 
 #[test]
-fn a_record_that_is_damaged_while_the_store_runs_is_told_and_mended() {
+fn a_record_that_is_damaged_while_the_store_runs_is_reported_and_mended() {
     let mut fixture = Fixture::small();
     fixture.append(vec![create(0), record(0, 1, 0, image("damaged"))]);
     fixture.append(vec![record(0, 2, 1, image("sound"))]);

@@ -35,7 +35,7 @@ async fn a_client_of_postgresql_that_says_nothing_is_let_go() {
 }
 
 #[tokio::test]
-async fn a_client_too_many_is_told_in_its_databases_words() {
+async fn a_client_over_the_limit_gets_its_engines_error() {
     let world = world(|c| c.connections_max = 1, None);
     let (port, _database) = world.endpoint(EndpointProtocol::Postgres).await;
     let _held = client(port).await;

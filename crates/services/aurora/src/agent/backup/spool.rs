@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn files_end_at_moments_are_numbered_and_clocks_do_not_go_back() {
+    fn files_end_at_points_in_time_are_numbered_and_clocks_do_not_go_back() {
         let place = tempfile::tempdir().unwrap();
         let mut spool = spool(place.path());
         spool.put(vec![time_mark(5)]).unwrap();

@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn log_is_wanted_up_to_the_last_moment_that_is_not_later() {
+    fn log_is_wanted_up_to_the_last_point_in_time_that_is_not_later() {
         let mut log = applying(184, &[15, 20]);
         let wanted = log.inspect(&file(VOLUME, 10, 15), 0).unwrap();
         assert_eq!((wanted, log.is_over()), (Some(Lsn(15)), false));

@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_else_fails_is_told_at_once() {
+    async fn other_failures_are_reported_at_once() {
         let tried = Cell::new(0);
         let outcome = patiently(|| async {
             tried.set(tried.get() + 1);

@@ -245,7 +245,7 @@ async fn nodes_that_fell_silent_with_the_writers_do_not_count_for_its_successor(
 }
 
 #[tokio::test]
-async fn a_failover_that_lost_its_fourth_segment_tells_what_it_waits_for() {
+async fn a_failover_that_lost_its_fourth_segment_reports_what_it_waits_for() {
     let mut region = Region::running(2).await;
     region.lose("a-1", 0);
     region.decide().await;
@@ -260,7 +260,7 @@ async fn a_failover_that_lost_its_fourth_segment_tells_what_it_waits_for() {
 }
 
 #[tokio::test]
-async fn storage_that_takes_no_writes_is_told_while_it_does_not() {
+async fn storage_that_takes_no_writes_is_reported_while_it_does_not() {
     let mut region = Region::running(2).await;
     let detail = Some("storage: no write quorum".to_owned());
     region.detail.clone_from(&detail);

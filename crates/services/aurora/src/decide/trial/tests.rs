@@ -188,7 +188,7 @@ fn an_abandoned_trial_is_repeated_elsewhere_and_only_a_row_of_them_raises_an_ala
 }
 
 #[test]
-fn a_pass_tells_its_share_and_keeps_the_place() {
+fn a_pass_reports_its_share_and_keeps_the_place() {
     for (percent, words) in [
         (
             None,

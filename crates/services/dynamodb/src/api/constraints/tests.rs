@@ -52,7 +52,7 @@ fn bodies_that_are_no_json_object_are_refused_without_a_message() {
 }
 
 #[test]
-fn members_of_the_wrong_type_are_told_in_the_words_of_aws() {
+fn parameters_of_the_wrong_type_get_the_errors_of_aws() {
     let list = "Unrecognized collection type class java.lang";
     let map = "Start of structure or map found where not expected";
     let strings = [
@@ -124,7 +124,7 @@ fn the_last_of_a_name_counts_and_null_is_absent() {
 }
 
 #[test]
-fn a_member_that_nobody_asked_for_is_told() {
+fn a_parameter_that_nobody_read_is_reported() {
     let reported = |json: &'static str| {
         let bytes = Bytes::from_static(json.as_bytes());
         let body = Body::parse(&bytes).unwrap();

@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_that_cannot_be_read_are_told_apart() {
+    fn requests_that_cannot_be_read_are_distinguished() {
         assert_ne!(content("{1"), content("{2"));
     }
 

@@ -275,7 +275,7 @@ async fn a_deleted_table_goes_after_its_partitions() {
 }
 
 #[tokio::test]
-async fn expiry_is_switched_after_a_moment() {
+async fn ttl_is_switched_after_a_delay() {
     for (from, to) in [
         (TtlStatus::Enabling, TtlStatus::Enabled),
         (TtlStatus::Disabling, TtlStatus::Disabled),

@@ -369,7 +369,7 @@ async fn cluster_mode_has_shards_with_slots() {
 }
 
 #[tokio::test]
-async fn the_version_of_aws_is_told_where_another_one_stands_for_it() {
+async fn the_version_of_aws_is_reported_where_another_one_stands_for_it() {
     let world = World::new().await;
     world
         .ok(&format!("{GROUP}shop&NumCacheClusters=2&EngineVersion=7.0"))

@@ -255,7 +255,7 @@ fn who_is_gone_is_forgotten_but_not_with_slots_that_nobody_can_take() {
 }
 
 #[test]
-fn a_replica_leads_when_it_is_named_and_its_primary_is_lost_or_when_it_is_told_to_without_loss() {
+fn a_replica_leads_when_it_is_named_and_its_primary_is_lost_or_on_request_without_loss() {
     let named = |lost| {
         World::with((1, 2), |w| {
             w.shard(1).takeover = Some(MemberNumber(2));

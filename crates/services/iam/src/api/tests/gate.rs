@@ -29,7 +29,7 @@ async fn only_enforcement_refuses_and_a_refused_call_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_call_that_cannot_be_judged_is_refused() {
+async fn a_call_that_cannot_be_evaluated_is_refused() {
     let user = administrator(Enforce).await.user("app", allow("*")).await;
     user.denied("CreateInstanceProfile", &[], "has no rule")
         .await;

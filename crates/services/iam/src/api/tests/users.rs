@@ -107,7 +107,7 @@ async fn a_rename_needs_the_permission_on_both_names() {
 }
 
 #[tokio::test]
-async fn a_policy_that_cannot_be_judged_is_not_stored() {
+async fn a_policy_that_cannot_be_evaluated_is_not_stored() {
     let root = administrator(Enforce).await;
     let with = |mut statement: Value, name: &str, value| {
         statement[name] = value;
@@ -138,7 +138,7 @@ async fn a_policy_that_cannot_be_judged_is_not_stored() {
 }
 
 #[tokio::test]
-async fn a_simulation_tells_an_explicit_deny_from_an_implicit_one() {
+async fn a_simulation_distinguishes_an_explicit_deny_from_an_implicit_one() {
     let root = administrator(Enforce).await;
     root.user("app", json!([allow("rds:*"), deny("rds:Delete*")]))
         .await;

@@ -39,7 +39,7 @@ fn names(answer: &Node) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn files_are_told_by_name_time_and_size() {
+async fn files_are_listed_by_name_time_and_size() {
     let world = World::with_slow_queries("SELECT 1;\n").await;
     world
         .write_log("us-east-1a-1", EngineLog::General, "")

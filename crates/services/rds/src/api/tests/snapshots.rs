@@ -44,7 +44,7 @@ impl World {
 }
 
 #[tokio::test]
-async fn a_snapshot_is_an_intent_with_the_settings_of_the_moment() {
+async fn a_snapshot_is_an_intent_with_the_current_settings() {
     let world = World::new().await;
     world.available("one", "").await;
     let answer = world.ok(&format!("{TAKE}Snap")).await;

@@ -15,7 +15,7 @@ use crate::api::tables::backups::continuous::Recoverable;
 use crate::api::tables::backups::transfer::{
     EXPORTS, TEXT_CHARS_MAX, TransferRequest, answer, new_id,
 };
-use crate::model::{DAY_MS, Export, Increment, Tally, Transfer, Way};
+use crate::model::{DAY_MS, Export, Increment, Tally, Transfer, TransferKind};
 
 const BAD_TIME: &str = "InvalidExportTimeException";
 
@@ -59,8 +59,11 @@ pub(in crate::api::tables) async fn export(
             sse_key: sse_key.clone(),
         };
         let id = new_id();
-        let transfer =
-            request.transfer(context.table_arn(name), &source.table, Way::Export(export));
+        let transfer = request.transfer(
+            context.table_arn(name),
+            &source.table,
+            TransferKind::Export(export),
+        );
         // Rewrite the backup's record unchanged. A concurrent deletion that found no restore or export reading the backup then gets
         // a write conflict.
         let txn = Txn::new().replace(&source.backup, &source.backup.record);

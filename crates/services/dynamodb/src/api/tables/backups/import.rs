@@ -13,7 +13,7 @@ use crate::api::tables::backups::source::require_archive;
 use crate::api::tables::backups::transfer::{IMPORTS, TransferRequest, answer, new_id};
 use crate::api::tables::create::{insert, requested_table};
 use crate::api::tables::describe::{billing_mode, table_description};
-use crate::model::{Billing, BucketPlace, Filling, Import, TableRecord, Tally, Way};
+use crate::model::{Billing, BucketPlace, Filling, Import, TableRecord, Tally, TransferKind};
 
 /// The size limit of a `HeaderList`, which is kept in the catalog.
 const HEADER_BYTES_MAX: usize = 64 << 10;
@@ -47,7 +47,7 @@ pub(in crate::api::tables) async fn import(
         request.transfer(
             context.table_arn(name),
             table,
-            Way::Import(Box::new(import)),
+            TransferKind::Import(Box::new(import)),
         )
     };
     let begun = retry(|| async {

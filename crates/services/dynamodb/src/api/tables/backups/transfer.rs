@@ -12,7 +12,7 @@ use crate::api::error::ApiError;
 use crate::api::items::fingerprint::request_token;
 use crate::api::response::{page, present, seconds};
 use crate::api::tables::backups::{export, import};
-use crate::model::{BucketPlace, TableRecord, Transfer, Way};
+use crate::model::{BucketPlace, TableRecord, Transfer, TransferKind};
 
 const PAGE_MAX: usize = 25;
 const TOKEN_TTL_MS: u64 = 8 * 3_600_000;
@@ -165,7 +165,12 @@ impl TransferRequest {
         Ok(earlier.map(|earlier| answer(context, &earlier.id, &earlier.record)))
     }
 
-    pub(super) fn transfer(&self, table_arn: String, table: &TableRecord, way: Way) -> Transfer {
+    pub(super) fn transfer(
+        &self,
+        table_arn: String,
+        table: &TableRecord,
+        way: TransferKind,
+    ) -> Transfer {
         Transfer {
             table_arn,
             table_id: table.table_id.clone(),
@@ -198,11 +203,11 @@ fn response_fields(context: &Context<'_>, id: &str, transfer: &Transfer) -> Valu
         .map(|(at, tally)| (*at, tally))
         .unzip();
     let (name, mut view) = match &transfer.way {
-        Way::Export(way) => (
+        TransferKind::Export(way) => (
             EXPORTS.name,
             export::response_fields(id, transfer, way, tally),
         ),
-        Way::Import(way) => (
+        TransferKind::Import(way) => (
             IMPORTS.name,
             import::response_fields(context, &transfer.place, way, tally),
         ),

@@ -53,7 +53,7 @@ async fn names_of_tables() {
 }
 
 #[tokio::test]
-async fn members_that_do_not_satisfy_the_model_are_told_together() {
+async fn parameters_that_do_not_satisfy_the_model_are_reported_together() {
     refused(vec![
         (
             json!({ "TableName": "abc;" }),
@@ -123,7 +123,7 @@ async fn members_that_do_not_satisfy_the_model_are_told_together() {
 }
 
 #[tokio::test]
-async fn ten_violations_are_told_at_most() {
+async fn ten_violations_are_reported_at_most() {
     let world = World::new();
     let body = simple(json!({ "LocalSecondaryIndexes": [{}, {}, {}, {}, {}, {}] }));
     let message = world.invalid("CreateTable", body).await;

@@ -18,7 +18,7 @@ fn tags(from: u32, to: u32) -> Value {
 }
 
 #[tokio::test]
-async fn all_tags_are_told_at_once() {
+async fn all_tags_are_reported_at_once() {
     let world = World::new();
     world.table(simple(json!({ "Tags": tags(0, 50) }))).await;
     assert_eq!(
@@ -154,7 +154,7 @@ async fn a_policy_is_kept_with_its_revision() {
 }
 
 #[tokio::test]
-async fn the_region_tells_its_limits_and_that_backups_need_an_archive() {
+async fn the_region_reports_its_limits_and_that_backups_need_an_archive() {
     let world = World::new();
     world.table(simple(json!({}))).await;
     assert_eq!(

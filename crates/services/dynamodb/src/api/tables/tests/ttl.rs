@@ -19,7 +19,7 @@ async fn status(world: &World) -> Value {
 }
 
 #[tokio::test]
-async fn expiry_is_switched_on_and_off() {
+async fn ttl_is_switched_on_and_off() {
     let world = World::new();
     world.ok("CreateTable", simple(json!({}))).await;
     assert_eq!(

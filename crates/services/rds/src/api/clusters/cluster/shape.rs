@@ -20,7 +20,7 @@ use crate::clusters::records::{custom_endpoint_id, reader_endpoint_id, writer_en
 use crate::model::Follower;
 
 /// The storage type that AWS omits from responses.
-const STORAGE_TYPE_UNTOLD: &str = "aurora";
+const STORAGE_TYPE_OMITTED: &str = "aurora";
 
 /// The `DBCluster` XML element for the response to an action that changes the cluster. It does not list the cluster's read
 /// replicas.
@@ -62,7 +62,7 @@ pub(super) fn db_cluster_among(
 }
 
 fn with_settings(element: Element, settings: &ClusterSettings) -> Element {
-    let storage_type = Some(&settings.storage_type).filter(|kind| *kind != STORAGE_TYPE_UNTOLD);
+    let storage_type = Some(&settings.storage_type).filter(|kind| *kind != STORAGE_TYPE_OMITTED);
     element
         .with_all(AURORA_CLUSTERS.fields(settings))
         .with_all(attachments::fields(Owner::Cluster, &settings.recorded))

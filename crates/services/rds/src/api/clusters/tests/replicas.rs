@@ -19,7 +19,7 @@ async fn with_replica() -> World {
 }
 
 #[tokio::test]
-async fn a_replica_begins_as_a_clone_and_both_clusters_tell_of_it() {
+async fn a_replica_begins_as_a_clone_and_both_clusters_report_it() {
     let world = with_replica().await;
     let replica = world.cluster("two").await.record;
     let source = world.cluster("one").await.record;

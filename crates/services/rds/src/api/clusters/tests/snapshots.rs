@@ -372,7 +372,7 @@ async fn with_backups(world: &World) -> UnixMillis {
 }
 
 #[tokio::test]
-async fn a_moment_within_the_backups_is_restored_and_others_are_refused() {
+async fn a_point_in_time_within_the_backups_is_restored_and_others_are_refused() {
     let world = World::with_snapshot().await;
     let latest = with_backups(&world).await;
     let earliest = UnixMillis(latest.0 - 3_600_000);

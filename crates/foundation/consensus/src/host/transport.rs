@@ -20,14 +20,14 @@ pub trait Network: Send + Sync {
 }
 
 /// The transport of a multi-Raft host's RPCs: real or simulated.
-pub(crate) enum Way {
+pub(crate) enum Transport {
     Caller(Arc<Caller>),
     Simulated(Arc<dyn Network>),
 }
 
-impl Way {
+impl Transport {
     pub(crate) fn is_muted(&self) -> bool {
-        matches!(self, Way::Caller(caller) if caller.is_muted())
+        matches!(self, Transport::Caller(caller) if caller.is_muted())
     }
 
     /// As `Caller::call`.
@@ -39,12 +39,12 @@ impl Way {
         timeout: Duration,
     ) -> Result<A, CallError> {
         match self {
-            Way::Caller(caller) => {
+            Transport::Caller(caller) => {
                 caller
                     .call(&to.node, to.address, method, question, timeout)
                     .await
             }
-            Way::Simulated(network) => {
+            Transport::Simulated(network) => {
                 let no_answer = |why: String| CallError::NoAnswer {
                     node: to.node.clone(),
                     why,
