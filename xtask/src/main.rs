@@ -1,5 +1,5 @@
 //! Repository chores: `cargo xtask tidy` checks the rules that compilers do not, `cargo xtask operations` writes a page of the docs.
-//! `cargo xtask models` writes the request types.
+//! `cargo xtask models` writes the request types, and `cargo xtask names` extends the list of serialized names.
 #![allow(
     clippy::print_stdout,
     reason = "a command line tool that answers on its standard output"
@@ -8,6 +8,7 @@
 mod dependencies;
 mod models;
 mod operations;
+mod serialized_names;
 mod tidy;
 
 use std::env;
@@ -16,7 +17,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 
-const USAGE: &str = "usage: cargo xtask tidy | operations | models BOTOCORE_DATA [--check]";
+const USAGE: &str = "usage: cargo xtask tidy | names | operations | models BOTOCORE_DATA [--check]";
 
 fn main() -> Result<ExitCode> {
     let requested: Vec<String> = env::args().skip(1).collect();
@@ -31,6 +32,7 @@ fn main() -> Result<ExitCode> {
         ["models", data] | ["models", data, "--check"] => {
             models::write(root, Path::new(data), requested.len() == 3).map(|()| ExitCode::SUCCESS)
         }
+        ["names"] => serialized_names::write(root).map(|()| ExitCode::SUCCESS),
         ["operations"] => operations::write(root).map(|()| ExitCode::SUCCESS),
         _ => {
             println!("{USAGE}");

@@ -8,7 +8,7 @@ use anyhow::Result;
 use super::report::Report;
 use super::tree::Tree;
 use super::{edges, engines, length, module_doc, order, words};
-use crate::operations;
+use crate::{operations, serialized_names};
 
 /// Checks the workspace at `root`. Fails the process when a rule is broken; warnings only show.
 pub(crate) fn run(root: &Path) -> Result<ExitCode> {
@@ -21,6 +21,7 @@ pub(crate) fn run(root: &Path) -> Result<ExitCode> {
     length::check(&tree, &mut report);
     words::check(&tree, &mut report);
     operations::check(&tree, &mut report);
+    serialized_names::check(&tree, &mut report)?;
     crate::dependencies::check(root, &mut report)?;
     print!("{report}");
     println!(

@@ -29,10 +29,17 @@ impl Source {
         self.path.ends_with(ending)
     }
 
+    pub(crate) fn is_test(&self) -> bool {
+        self.path.contains("/tests/") || self.has_ending("tests.rs")
+    }
+
     /// The file's lines of product code: those that are neither in tests nor comments.
     pub(crate) fn product_lines(&self) -> impl Iterator<Item = &str> {
-        let is_test = self.path.contains("/tests/") || self.has_ending("tests.rs");
-        let text = self.text.split("mod tests {").next().filter(|_| !is_test);
+        let text = self
+            .text
+            .split("mod tests {")
+            .next()
+            .filter(|_| !self.is_test());
         text.into_iter()
             .flat_map(str::lines)
             .filter(|line| !line.trim_start().starts_with("//"))
