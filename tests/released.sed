@@ -26,3 +26,13 @@ s/until_refused and database.is_refusal(error)/until_refused and (database.is_re
 
 # The number of archived log files depends on how long the earlier tests took.
 /cluster-backup.*log.*meta/s/)) > 10$/)) > 0/
+
+# Beside two other files' regions, packing the debug program and the trial of an added engine take minutes.
+s/^def run(\*command, within=120,/def run(*command, within=300,/
+s/\(\.run("engine", "add", "--root", roots\.trixie()\))/\1, within=200)/
+
+# The package for the upgrade is made before the load starts, as in today's test.
+/^def test_an_upgrade_restarts_the_service/,/install(machine/ {
+    s|^    with Ledger|    package = packages.make_deb(machine.root / "srv", 2)\n&|
+    s|install(machine, revision=2)|machine.run(f"apt-get install --yes /srv/{package.name}", within=400)|
+}
