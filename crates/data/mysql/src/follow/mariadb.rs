@@ -19,9 +19,8 @@ const ALL_READ: &str = "has read all relay log";
 pub(super) async fn follow(server: &RunningMysql, source: &Source) -> Result<(), EngineError> {
     let doing = "follow the writer";
     server.run(doing, "STOP SLAVE").await?;
-    if let Positions { logged, noted } = positions(server).await?
-        && logged > noted
-    {
+    let Positions { logged, noted } = positions(server).await?;
+    if logged > noted {
         let take = "SET GLOBAL gtid_slave_pos = @@GLOBAL.gtid_binlog_pos";
         server.run(doing, take).await?;
     }
