@@ -3,6 +3,8 @@
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 VENV := $(TARGET)/venv
 PYTHON := $(VENV)/bin/python
+# `make test` has a small environment of its own, so it cannot come to need a package of the large one.
+SMOKE_VENV := $(TARGET)/venv-smoke
 CONSOLE := crates/edge/console
 # What `make up` hands to `quorate up`, and `make integration` to pytest.
 ARGS :=
@@ -12,32 +14,64 @@ PACKED = $(or $(QUORATE_BIN),$(TARGET)/dist/quorate)
 PACKAGES := $(TARGET)/packages
 # The processors that `make release` builds for.
 PROCESSORS := x86_64 aarch64
-# How long `make unit` lets each fuzzer go on.
-QUORATE_FUZZ_SECONDS ?= 10
-export QUORATE_FUZZ_SECONDS
-# Stages and tests log their times here, for `make costs`.
-export QUORATE_RESULTS := $(abspath $(TARGET))/results.tsv
+# How long `make share` runs tests.
+MINUTES := 30
+# Stages and tests log their times and outcomes here.
+export QUORATE_HISTORY ?= $(abspath $(TARGET))/history.tsv
+# Cargo unifies the features of the packages that a command selects. Every debug build selects these, so all share their crates.
+export ONE_BUILD := --package quorate --features quorate/test-build
 UNDER_TEST = MAKEFLAGS= QUORATE_BIN=$(abspath $(TARGET))/debug/quorate
-CHECKS = $(UNDER_TEST) PYTHONPATH=tests scripts/in-memory $(PYTHON) -m checks $(if $(LIST),--list)
-# Clippy's driver compiles as the compiler does and lints meanwhile, so that nothing is read a second time for its lints.
-LINTED = RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings
+CHECKS_PYTHON = $(PYTHON)
+CHECKS = $(UNDER_TEST) PYTHONPATH=tests scripts/in-memory $(CHECKS_PYTHON) -m checks $(if $(LIST),--list)
 
-.PHONY: help up build packed deb archive image wheel release try-release clean test share test-all costs quick lint unit integration released \
-	models previous landing build-tests always rotating staged-share install applications installed roots engine-roots prefixes \
-	kernel clippy tidy tidy-rust tidy-scripts tidy-models
+.PHONY: help help-all up test check build quick lint integration share clean packed deb archive image wheel release try-release \
+	test-all costs unit released models previous install-test install build-tests smoke-python unit-smoke smoke always rotating \
+	applications installed roots prefixes debian-root machines containers kubernetes promtool kernel \
+	clippy tidy tidy-rust tidy-scripts tidy-models
+
+TARGETS = awk -F ':.*\#\# ' '/^\#\#@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z%-]+:.*\#\# / { printf "  make %-19s %s\n", $$1, $$2 }'
 
 help:
-	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z%-]+:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@sed '/^help-all:/q' Makefile | $(TARGETS)
 
-##@ Run and package
+##@ Every day
 
 up: ## Install what is missing, build, run a region in the foreground (ARGS="--region eu-west-1").
 	@scripts/install up
 	cargo build --release --package quorate
 	@exec $(TARGET)/release/quorate up $(ARGS)
 
-build: landing ## Build the program as the tests run it.
-	cargo build --package quorate
+test: ## Does Quorate work on this machine? The Rust tests, and a killed zone for each service.
+	@scripts/stages --summary "make test" install-test smoke-python build-tests unit-smoke smoke
+
+check: ## Before you send a change, after `make test`: lints, the slow Rust tests, and a test of each promise.
+	@scripts/stages --summary "make check" install build-tests tidy clippy roots unit always
+
+build: ## Build the program as the tests run it.
+	cargo build $(ONE_BUILD)
+
+quick: install-test $(VENV)/ready ## What the present change most likely breaks, in two minutes (BASE=REVISION: all changes since).
+	@$(UNDER_TEST) scripts/quick $(PYTHON) $(BASE)
+
+lint: tidy clippy ## Formatting, clippy with warnings denied, ruff, mypy, eslint, tsc, shellcheck, the repository's own rules.
+
+test-%: ## The tests of one crate, with the slow ones: `make test-rds`, `make test-control`.
+	@scripts/unit --slow quorate-$*
+
+integration: install build roots $(VENV)/ready ## The real program, driven from outside (PYTEST_ARGS="tests/test_region.py -k zone").
+	$(UNDER_TEST) scripts/in-memory $(PYTHON) -m pytest $(if $(findstring tests/,$(PYTEST_ARGS)),,tests) $(PYTEST_ARGS)
+
+share: install build $(VENV)/ready ## As many other tests as fit, those of your change first (MINUTES=30 BASE=REVISION; LIST=1 only names them).
+	@scripts/stages $(if $(LIST),,roots prefixes) rotating
+
+clean: ## Remove what was built. Regions' data is not touched.
+	cargo clean
+	rm -rf $(VENV) $(SMOKE_VENV)
+
+help-all: ## Also list the targets for packages, releases, soaks and benchmarks.
+	@$(TARGETS) $(MAKEFILE_LIST)
+
+##@ Packages
 
 packed:
 	@scripts/install pack
@@ -58,52 +92,23 @@ wheel: packed ## The Python wheel with the program and a pytest fixture, in targ
 release: ## All four from the tag that is checked out, with checksums and licences, in target/releases (PROCESSORS=x86_64).
 	@scripts/release $(TARGET) $(PROCESSORS)
 
-try-release: build roots $(VENV)/ready ## Install each file of that release outside the checkout, and run the README's steps with it.
+try-release: install build roots containers machines $(VENV)/ready ## Install each file of that release outside the checkout, and run the README's steps with it.
 	$(UNDER_TEST) QUORATE_RELEASE=$(abspath $(TARGET))/releases/$$(sed -n 's/^version = "\(.*\)"$$/\1/p' Cargo.toml) \
 		scripts/in-memory $(PYTHON) -m pytest tests -k readmes_steps
 
-clean: ## Remove what was built. Regions' data is not touched.
-	cargo clean
-	rm -rf $(VENV)
+##@ More checks
 
-##@ Check
-
-# Roots and Python's packages wait for downloads, so they are made beside the build.
-test: ## Install what is missing, then run lints, unit tests, simulators, and a test of each promise.
-	@scripts/stage install
-	@scripts/stage tidy-rust
-	@(scripts/stage tidy-scripts && scripts/stage engine-roots) & beside=$$!; \
-		$(LINTED) scripts/stage build-tests; built=$$?; \
-		wait $$beside && exit $$built
-	@$(LINTED) scripts/in-memory scripts/stage unit
-	@scripts/stage tidy-models
-	@scripts/stage always
-
-share: install build $(VENV)/ready ## The other tests that CI runs for this landing (LANDING=7: for another; LIST=1: only name them).
-	@$(MAKE) --no-print-directory staged-share
+unit: ## The tests of all crates, with the slow ones.
+	@QUORATE_FUZZ_SECONDS=$(or $(QUORATE_FUZZ_SECONDS),10) \
+		QUORATE_VOLUME_FS_PATH="$(abspath $(TARGET))/engine-roots/mysql-8.4/bin:$$PATH" scripts/in-memory scripts/unit --slow
 
 test-all: install build roots prefixes $(VENV)/ready ## Every integration test on every engine, for hours (PART=1: an hour of them).
 	@$(CHECKS) all $(if $(PART),--part $(PART))
 
-costs: $(VENV)/ready ## Rewrite tests/costs.tsv from the runs so far, and show the time of each share.
+costs: $(VENV)/ready ## Rewrite the estimates in tests/costs.tsv from the runs so far.
 	@$(CHECKS) costs
 
-quick: landing $(VENV)/ready ## What the present change most likely breaks, in two minutes (BASE=REVISION: all changes since).
-	@$(UNDER_TEST) scripts/quick $(PYTHON) $(BASE)
-
-lint: tidy clippy ## Formatting, clippy with warnings denied, ruff, mypy, eslint, tsc, shellcheck, the repository's own rules.
-
-unit: ## The tests of the crates.
-	@QUORATE_VOLUME_FS_PATH="$(abspath $(TARGET))/engine-roots/mysql-8.4/bin:$$PATH" scripts/unit
-
-test-%: ## The tests of one crate: `make test-rds`, `make test-control`.
-	@if cargo nextest --version >/dev/null 2>&1; then cargo nextest run --package quorate-$*; \
-	else cargo test --quiet --package quorate-$*; fi
-
-integration: build roots $(VENV)/ready ## The real program, driven from outside (PYTEST_ARGS="tests/test_region.py -k zone").
-	$(UNDER_TEST) scripts/in-memory $(PYTHON) -m pytest $(if $(findstring tests/,$(PYTEST_ARGS)),,tests) $(PYTEST_ARGS)
-
-released: build roots $(VENV)/ready ## The releases' own tests, against this program (RELEASES=8e51fdd PYTEST_ARGS="tests/test_instances.py").
+released: install build roots prefixes machines containers kubernetes promtool previous $(VENV)/ready ## The releases' own tests, against this program (RELEASES=f607361a PYTEST_ARGS="tests/test_instances.py").
 	CARGO_TARGET_DIR=$(abspath $(TARGET)) QUORATE_BIN=$(abspath $(TARGET))/debug/quorate \
 		scripts/in-memory scripts/released $(abspath $(PYTHON)) $(PYTEST_ARGS)
 
@@ -115,74 +120,88 @@ models: $(VENV)/ready ## Write each service's model.rs from botocore's models.
 previous: ## Build the last release, which tests/test_upgrade.py upgrades from.
 	@scripts/previous $(TARGET)/previous
 
-# The stages of the checks, and what they need.
+# The stages of the checks. scripts/stages announces each with the text after `#>`.
 
-landing:
-	@scripts/landing
-
-build-tests:
-	cargo build --workspace --all-targets
-
-# See tests/harness/pace.py.
-always rotating: export QUORATE_CALM_WRITERS = 1
-
-always:
-	@$(CHECKS) always
-
-rotating:
-	@$(CHECKS) share $(if $(LANDING),--landing $(LANDING)) $(if $(LAST_START),--last-start $(LAST_START))
-
-staged-share:
-	@scripts/stage roots
-	@scripts/stage prefixes
-	@scripts/stage rotating
-
-install:
+install-test: #> Debian's packages: those of `make up`, and Python
 	@scripts/install test
 
-# Applications that some tests build: it takes minutes, which their time limits do not allow for.
-applications:
-	cargo build --quiet --locked --manifest-path examples/caches/Cargo.toml --target-dir $(TARGET)/examples
-	cargo build --quiet --locked --manifest-path tests/rust-sdk/Cargo.toml --target-dir $(TARGET)/rust-sdk
+install: #> Debian's packages for the checks
+	@scripts/install check
 
-installed:
-	@scripts/installed $(abspath $(TARGET))/installed
+smoke-python: $(SMOKE_VENV)/ready #> A small Python environment
 
-# A Debian for the tests of package and image.
-roots: engine-roots
-	@scripts/debian-root $(TARGET)/debian-root
+build-tests: #> The program and the Rust tests are built
+	cargo build --locked --workspace $(ONE_BUILD) --bins --tests
 
-# Engines that this Debian lacks, which some tests add to regions: tests themselves reach no network.
-engine-roots:
+unit-smoke: #> The Rust tests but the slow ones, and three seeds of each simulator
+	@SEEDS=3 scripts/in-memory scripts/unit
+
+# See tests/harness/pace.py.
+smoke always rotating: export QUORATE_CALM_WRITERS = 1
+
+smoke: CHECKS_PYTHON = $(SMOKE_VENV)/bin/python
+smoke: #> Real regions: the README's steps, a killed zone for each service, a restore, stored data
+	@$(CHECKS) smoke
+
+always: $(VENV)/ready #> A test of each promise, on real regions
+	@$(CHECKS) always
+
+rotating: #> The tests of what changed, then those whose last pass is oldest
+	@$(CHECKS) share --until $(or $(UNTIL),$$(($$(date +%s) + $(MINUTES) * 60))) $(if $(BASE),--base $(BASE))
+
+roots: install #> Engines that this Debian lacks, as tests reach no network
 	@scripts/engine-root $(TARGET)/engine-roots/trixie trixie \
 		postgresql-17,mariadb-server,mariadb-backup,redis-server,valkey-server,memcached
 	@scripts/engine-root $(TARGET)/engine-roots/sid sid mysql-server-core,mysql-client-core
 	@scripts/engine-root $(TARGET)/engine-roots/sid-postgres sid postgresql-18
 	@scripts/engine-prefix $(TARGET)/engine-roots/mysql-8.4 mysql-server=8.4 mysql-client=8.4
 
-# Engines, extensions, a Kubernetes and a linter that only rotating tests run.
-prefixes: engine-roots
+prefixes: roots #> Engines, extensions and a linter that only rotating tests run
 	@scripts/engine-prefix $(TARGET)/engine-roots/mysql-8.0 mysql-server=8.0 mysql-client=8.0
 	@scripts/engine-prefix $(TARGET)/engine-roots/valkey-9.1 valkey-server=9.1
 	@scripts/engine-prefix $(TARGET)/engine-roots/redis-8.8 redis-server=8.8
-	@scripts/engine-prefix $(TARGET)/engine-roots/kubernetes kubernetes=1.34 etcd
 	@scripts/engine-prefix $(TARGET)/engine-roots/actionlint actionlint
 	@scripts/engine-root $(TARGET)/engine-roots/extensions-18 sid \
 		$$(printf 'postgresql-18-%s,' cron hypopg partman pgaudit pgvector repack)postgresql-18
 
-# The kernel that tests boot under QEMU. It is only unpacked.
-kernel:
-	@[ "$$(uname -m)" != x86_64 ] || scripts/engine-root $(TARGET)/kernel trixie linux-image-amd64,busybox-static
+# What single tests ask for with the mark `needs`.
 
-clippy:
+applications: #> Applications whose build would outlast a test's time limit
+	cargo build --quiet --locked --manifest-path examples/caches/Cargo.toml --target-dir $(TARGET)/examples
+	cargo build --quiet --locked --manifest-path tests/rust-sdk/Cargo.toml --target-dir $(TARGET)/rust-sdk
+
+installed: #> The README's `cargo install`
+	@scripts/installed $(abspath $(TARGET))/installed
+
+debian-root: install
+	@scripts/debian-root $(TARGET)/debian-root
+
+machines: debian-root #> A fresh Debian to boot, and to install the package in
+	@scripts/install machines
+
+containers: debian-root #> Programs that build and run the image
+	@scripts/install containers
+
+kubernetes: #> A Kubernetes
+	@scripts/install kubernetes
+	@scripts/engine-prefix $(TARGET)/engine-roots/kubernetes kubernetes=1.34 etcd
+
+promtool: #> Prometheus's checker of rules
+	@scripts/install promtool
+
+# QEMU is unpacked too: Debian's package conflicts with the QEMU tools of backports.
+kernel: install #> A kernel with cgroup v2's controllers, and a QEMU to boot it
+	@[ "$$(uname -m)" != x86_64 ] || scripts/engine-root $(TARGET)/kernel trixie linux-image-amd64,busybox-static,qemu-system-x86
+
+clippy: #> Clippy, with warnings denied
 	cargo clippy --workspace --all-targets -- -D warnings
 
-tidy: tidy-rust tidy-scripts tidy-models
+tidy: tidy-rust tidy-scripts tidy-models #> Formats, linters, type checks and the repository's own rules
 
 tidy-models: $(VENV)/ready
 	$(MODELS) --check
 
-tidy-rust: landing
+tidy-rust:
 	cargo fmt --all --check
 	cargo fmt --manifest-path tests/rust-sdk/Cargo.toml --check
 	cargo fmt --manifest-path examples/caches/Cargo.toml --check
@@ -200,12 +219,16 @@ tidy-scripts: $(VENV)/ready $(CONSOLE)/node_modules/ready
 
 # Only the checks of the console's files need these. Building Quorate does not.
 $(CONSOLE)/node_modules/ready: $(CONSOLE)/package-lock.json
+	@scripts/install lint
 	npm --prefix $(CONSOLE) ci --silent --ignore-scripts --no-audit --no-fund
 	@touch $@
 
 # Made anew when the list changes, so that a package that left the list is gone.
-$(VENV)/ready: tests/requirements.txt
-	cmp -s $< $@ || { python3 -m venv --clear $(VENV) && $(PYTHON) -m pip install --quiet --disable-pip-version-check --requirement $<; }
-	@cp $< $@
+$(SMOKE_VENV)/ready: tests/requirements-smoke.txt
+$(VENV)/ready: tests/requirements.txt tests/requirements-smoke.txt
+$(VENV)/ready $(SMOKE_VENV)/ready:
+	@scripts/install python
+	@cat $^ | cmp -s - $@ || { python3 -m venv --clear $(@D) && $(@D)/bin/pip install --quiet --disable-pip-version-check --requirement $<; }
+	@cat $^ >$@
 
 include tests/soak.mk bench/bench.mk

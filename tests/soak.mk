@@ -21,7 +21,7 @@ else
 endif
 
 simulate-aurora: ## Aurora's controller and members in simulated time, by seed (SEEDS=1000 FROM=1).
-	SEEDS=$(or $(SEEDS),1000) FROM=$(or $(FROM),1) cargo test --package quorate-aurora every_promise -- --nocapture
+	SEEDS=$(or $(SEEDS),1000) FROM=$(or $(FROM),1) cargo test $(ONE_BUILD) --package quorate-aurora --lib every_promise -- --nocapture
 
 simulate-global: ## Global tables of both modes in simulated time, by seed (SEEDS=10000 FROM=1).
 	SEEDS=$(or $(SEEDS),10000) FROM=$(or $(FROM),1) cargo test --profile dist --package quorate-global-simulator \

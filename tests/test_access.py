@@ -16,7 +16,7 @@ from harness.poll import until
 from harness.region import ROOT
 from harness.switchovers import add_secondary, deployment_in, settled
 
-pytestmark = pytest.mark.rotates(2, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
 CLIENTS = {
     "Application Auto Scaling": "application-autoscaling",

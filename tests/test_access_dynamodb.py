@@ -6,7 +6,7 @@ from harness.access import User, allow, arn, denied, deny, limited, policy
 from harness.aws import client, error_of
 from harness.dynamodb import keys, make_table
 
-pytestmark = pytest.mark.rotates(3, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
 ORDERS = arn("dynamodb", "table/orders")
 KEY = {"pk": {"S": "one"}}

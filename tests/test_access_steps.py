@@ -12,7 +12,7 @@ from harness.global_tables import EU, US, all_hold, change_replica, links, make_
 from harness.kms import new_key, sse
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(2, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
 BLUE = [{"Key": "team", "Value": "blue"}]
 OF_BLUE = {"StringEquals": {"aws:ResourceTag/team": "blue"}}

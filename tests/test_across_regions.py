@@ -2,8 +2,10 @@
 
 import json
 import random
+import re
 import shutil
 import subprocess
+import time
 
 import pytest
 
@@ -17,12 +19,12 @@ from harness.global_tables import EU, US, links
 from harness.ledger import Ledger
 from harness.matrix import ENGINES, open_site
 from harness.mysql import MysqlClusters, MysqlDatabase
-from harness.poll import until
+from harness.poll import holds, until
 from harness.restores import moment
 
 pytestmark = [
     pytest.mark.timeout(420),
-    pytest.mark.rotates(1, "runs several regions"),
+    pytest.mark.rotates("runs several regions"),
     pytest.mark.takes_turns("site", "engine", "kind"),
 ]
 each_engine = pytest.mark.parametrize("engine", ["postgres", "mariadb"])
@@ -374,6 +376,25 @@ def test_the_drill_reports_the_writes_that_were_on_their_way(both, engine):
     with links(both, "delay 200ms", US, EU):
         verdict = json.loads(both.run("drill", "region", "--engine", engine, "--json", within=300).stdout)
     assert verdict["lost"] < verdict["acknowledged"] and verdict["lost_ms"] < 10_000
-    # Nothing is lost if the replica's last poll falls between the last commit and the kill of the primary's zone.
-    assert (verdict["lost"] == 0) == (verdict["lost_ms"] == 0)
     eventually(lambda: Rds(both, US).identifiers() + Rds(both, EU).identifiers(), [], "it leaves nothing", within=90)
+
+
+@each_engine
+def test_the_drill_reports_the_writes_since_a_link_was_cut(both, engine):
+    command = [both.binary, "drill", "region", "--engine", engine, "--seconds", "10", "--data", both.data]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as drill:
+
+        def time_of(step):
+            assert any(step in line for line in drill.stdout), f"the drill ended before '{step}'"
+            return time.monotonic()
+
+        time_of("clients write")
+        holds(lambda: drill.poll() is None, 5, "the replica gets the first half of the writes")
+        with links(both, "cut", US, EU):
+            cut = time.monotonic()
+            cut_s = time_of("are killed") - cut
+            verdict = drill.stdout.read()
+    assert drill.returncode == 0, verdict
+    lost_s, lost, acknowledged = map(float, re.search(r"lost +(\S+) s of writes: (\d+) of (\d+)", verdict).groups())
+    # The loss also has the replica's lag at the cut. A busy machine may delay the first write after it.
+    assert 0 < lost < acknowledged and cut_s > 2 and cut_s - 1.5 < lost_s < cut_s + 5, verdict

@@ -13,7 +13,7 @@ from harness.packages import run
 from harness.poll import until
 from harness.region import BINARY
 
-pytestmark = pytest.mark.rotates(3, "builds and installs a package")
+pytestmark = pytest.mark.rotates("builds and installs a package")
 
 
 @pytest.fixture(scope="module")
@@ -71,6 +71,7 @@ def test_the_units_start_programs_of_the_archive(prefix):
 
 @pytest.mark.skipif(not faults.is_root(), reason="needs root, to boot a Debian")
 @pytest.mark.timeout(600)
+@pytest.mark.needs("machines")
 def test_the_tarball_runs_the_readmes_steps_as_a_service(archive, tmp_path):
     unpack, service = markdown.shell_blocks(markdown.sections("docs/start/install.md")["The tarball"])
     with booted() as machine:

@@ -10,7 +10,7 @@ from harness.bucket import ROLE_TOKEN, Bucket
 from harness.dynamodb import dynamodb, eventually, make_table, put, wait_gone
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(2, "waits for backups and restores")
+pytestmark = pytest.mark.rotates("waits for backups and restores")
 
 WITHIN_S = 60
 

@@ -9,7 +9,7 @@ from harness.aws import client, error_of
 from harness.dynamodb import make_table
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(2, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
 MARKER = "73914620581937462058"
 

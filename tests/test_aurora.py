@@ -14,8 +14,8 @@ from harness.poll import until
 NAME = "books"
 
 pytestmark = [
-    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(1, "plays further failovers"),
+    pytest.mark.skipif(not os.access("/dev/fuse", os.R_OK | os.W_OK), reason="Aurora needs /dev/fuse, open to this user"),
+    pytest.mark.rotates("plays further failovers"),
 ]
 
 
@@ -58,7 +58,7 @@ def test_torn_pages_cannot_be_seen_so_pages_are_not_logged_whole(books):
     assert books.one("show data_checksums") == "on"
 
 
-@pytest.mark.always("README: Aurora loses no acknowledged write")
+@pytest.mark.smoke("Aurora loses no acknowledged write")
 def test_killing_the_writers_zone_loses_nothing(region, clusters, books, ledger):
     writer = clusters.writer(NAME)
     other = clusters.readers(NAME)[0]

@@ -17,7 +17,7 @@ BULK_BYTES = 24 << 20
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(4, "details of clusters, beyond the main path"),
+    pytest.mark.rotates("details of clusters, beyond the main path"),
 ]
 
 

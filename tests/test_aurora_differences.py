@@ -15,7 +15,7 @@ from harness.poll import until
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="needs /dev/fuse"),
-    pytest.mark.rotates(1, "details of clusters, beyond the main path"),
+    pytest.mark.rotates("details of clusters, beyond the main path"),
 ]
 
 TESTS = Path(__file__).parent

@@ -9,7 +9,7 @@ from harness.aws import MASTER, PASSWORD
 from harness.own_host import Host
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(4, "plays further failovers")
+pytestmark = pytest.mark.rotates("plays further failovers")
 
 DRIVER = Path(__file__).with_name("aurora_driver.py")
 TOLD_S = 20

@@ -19,7 +19,7 @@ CHANGES = "select data from pg_logical_slot_peek_changes('changes', null, null) 
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(1, "details of clusters, beyond the main path"),
+    pytest.mark.rotates("details of clusters, beyond the main path"),
 ]
 
 

@@ -19,7 +19,7 @@ UPGRADED_S = 150
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(4, "upgrades running engines"),
+    pytest.mark.rotates("upgrades running engines"),
 ]
 
 

@@ -16,7 +16,7 @@ NAME = "pages"
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(1, "plays further failovers"),
+    pytest.mark.rotates("plays further failovers"),
     pytest.mark.takes_turns("clusters"),
 ]
 

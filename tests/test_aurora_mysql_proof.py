@@ -14,7 +14,7 @@ ROUNDS = rounds(short=2)
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(2, "plays rounds of faults"),
+    pytest.mark.rotates("plays rounds of faults"),
     pytest.mark.takes_turns("kind"),
 ]
 

@@ -56,7 +56,7 @@ where time_to_sec(timediff(now(), last_update_timestamp)) <= 300"""
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(1, "details of clusters, beyond the main path"),
+    pytest.mark.rotates("details of clusters, beyond the main path"),
     pytest.mark.takes_turns("clusters"),
 ]
 

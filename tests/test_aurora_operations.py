@@ -16,7 +16,7 @@ INSTANCES = (f"{NAME}-1", f"{NAME}-2")
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(4, "details of clusters, beyond the main path"),
+    pytest.mark.rotates("details of clusters, beyond the main path"),
 ]
 
 

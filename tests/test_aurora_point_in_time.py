@@ -15,7 +15,7 @@ ROWS = 24
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(3, "waits for backups and restores"),
+    pytest.mark.rotates("waits for backups and restores"),
 ]
 
 

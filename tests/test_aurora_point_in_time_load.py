@@ -16,7 +16,7 @@ BEFORE_S = 1.0
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(2, "needs much data or load"),
+    pytest.mark.rotates("needs much data or load"),
 ]
 
 

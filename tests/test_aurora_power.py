@@ -25,7 +25,7 @@ pytestmark = [
     pytest.mark.skipif(
         not (os.path.exists("/dev/fuse") and disks.has_loop_devices()), reason="needs root, /dev/fuse and a loop device"
     ),
-    pytest.mark.rotates(3, "plays rounds of faults"),
+    pytest.mark.rotates("plays rounds of faults"),
     pytest.mark.takes_turns("kind"),
 ]
 

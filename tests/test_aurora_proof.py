@@ -30,7 +30,7 @@ GROUPS = 2
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(4, "plays rounds of faults"),
+    pytest.mark.rotates("plays rounds of faults"),
 ]
 
 

@@ -15,7 +15,7 @@ BACK_S = 120
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(2, "plays further failovers"),
+    pytest.mark.rotates("plays further failovers"),
     pytest.mark.takes_turns("clusters"),
 ]
 

@@ -18,7 +18,7 @@ from harness.watch import Watch
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="needs /dev/fuse"),
     pytest.mark.timeout(600),
-    pytest.mark.rotates(1, "waits for metrics over time"),
+    pytest.mark.rotates("waits for metrics over time"),
     pytest.mark.takes_turns("clusters"),
 ]
 

@@ -17,7 +17,7 @@ DIGEST = "select sum(hashtext(body)) from wide"
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(2, "needs much data or load"),
+    pytest.mark.rotates("needs much data or load"),
 ]
 
 

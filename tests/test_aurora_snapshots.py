@@ -20,7 +20,7 @@ TAKEN_S = 120
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(1, "waits for backups and restores"),
+    pytest.mark.rotates("waits for backups and restores"),
 ]
 
 

@@ -19,7 +19,7 @@ PORT = "select @@port"
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
-    pytest.mark.rotates(2, "needs much data or load"),
+    pytest.mark.rotates("needs much data or load"),
     pytest.mark.takes_turns("kind"),
     pytest.mark.timeout(600),
 ]

@@ -23,7 +23,7 @@ SETTINGS = {"aurora_backup_every_ms": 500, "backup_trial_every_ms": 3_000}
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
     pytest.mark.flaky(reruns=0),
-    pytest.mark.rotates(1, "waits for backups and restores"),
+    pytest.mark.rotates("waits for backups and restores"),
     pytest.mark.takes_turns("kind"),
 ]
 

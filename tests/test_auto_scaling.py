@@ -20,7 +20,7 @@ from harness.poll import holds, until
 from harness.region import BINARY
 from harness.watch import Watch
 
-pytestmark = pytest.mark.rotates(1, "waits for metrics over time")
+pytestmark = pytest.mark.rotates("waits for metrics over time")
 
 US, EU = "us-east-1", "eu-west-1"
 UNITS = {"ProvisionedThroughput": {"ReadCapacityUnits": 5, "WriteCapacityUnits": 5}}

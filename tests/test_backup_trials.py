@@ -7,7 +7,7 @@ from harness.files import files_below
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(2, "waits for backups and restores")
+pytestmark = pytest.mark.rotates("waits for backups and restores")
 
 DATABASES = {"postgres": Database, "mysql": MysqlDatabase}
 WITHIN_S = 90

@@ -9,7 +9,7 @@ from harness.blue_green import UPGRADES, Aurora, Deployment, Instance, open_regi
 from harness.poll import until
 from harness.proxies import Proxy
 
-pytestmark = [pytest.mark.rotates(3, "copies and upgrades databases"), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.rotates("copies and upgrades databases"), pytest.mark.timeout(900)]
 
 LARGER = "db.r6g.xlarge"
 

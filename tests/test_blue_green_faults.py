@@ -11,7 +11,7 @@ from harness.disasters import lose_everything, restore, wait_archived, with_own_
 from harness.host_region import needs_hosts, three_hosts
 from harness.poll import until
 
-pytestmark = [pytest.mark.rotates(2, "kills zones under deployments"), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.rotates("kills zones under deployments"), pytest.mark.timeout(900)]
 
 PROVISIONING = ["Publishing", "Copying", "Detaching", "Upgrading", "Subscribing"]
 SOURCES = {

@@ -6,7 +6,7 @@ from harness.aws import error_of
 from harness.blue_green import Aurora, Deployment, Instance, once_available, open_region, takes_writes
 from harness.poll import until
 
-pytestmark = [pytest.mark.rotates(1, "makes a deployment for each case"), pytest.mark.timeout(500)]
+pytestmark = [pytest.mark.rotates("makes a deployment for each case"), pytest.mark.timeout(500)]
 
 # A statement, the words that name it, and the statement that undoes it.
 CHANGES = [

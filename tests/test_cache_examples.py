@@ -12,7 +12,7 @@ from harness.poll import until
 from harness.region import ROOT
 
 pytestmark = [
-    pytest.mark.rotates(3, "needs an application built"),
+    pytest.mark.rotates("needs an application built"),
     pytest.mark.needs("applications"),
 ]
 

@@ -10,7 +10,7 @@ import redis
 from harness.caches import TOKEN, CacheLedger, Caches, connect, primary_of, reader_of
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "plays further failovers")
+pytestmark = pytest.mark.rotates("plays further failovers")
 
 
 @pytest.fixture(scope="module")
@@ -105,6 +105,7 @@ def all_nodes_alive(region):
 
 
 @pytest.mark.parametrize("fault", ["kill", "pause"])
+@pytest.mark.smoke("ElastiCache loses no write that WAIT confirmed", only="kill")
 @pytest.mark.always("README: Redis loses no write that WAIT confirmed")
 def test_a_zone_that_goes_loses_no_write_that_a_replica_had(region, caches, orders, whole, fault):
     zone = caches.primary_zone("orders")

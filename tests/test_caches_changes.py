@@ -12,7 +12,7 @@ from harness.aws import command_line, error_of
 from harness.caches import NODE_TYPE, CacheLedger, Caches, connect, primary_of
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "details of caches, beyond the main path")
+pytestmark = pytest.mark.rotates("details of caches, beyond the main path")
 
 PASSWORDS = ["a-password-of-16-letters"]
 

@@ -8,7 +8,7 @@ from harness.aws import error_of
 from harness.caches import Caches, ClusterLedger, connect, follow_slots
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "plays further failovers")
+pytestmark = pytest.mark.rotates("plays further failovers")
 
 
 @pytest.fixture(scope="module")

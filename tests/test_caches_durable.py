@@ -11,7 +11,7 @@ from harness.aws import error_of
 from harness.caches import Caches, ClusterLedger, connect, engine_pids, follow_slots, members
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "plays rounds of faults")
+pytestmark = pytest.mark.rotates("plays rounds of faults")
 
 ONE_SHARD = {"NumNodeGroups": 1, "ReplicasPerNodeGroup": 1, "ClusterMode": "enabled"}
 

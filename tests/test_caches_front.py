@@ -14,7 +14,7 @@ from harness.aws import error_of
 from harness.caches import TOKEN, Caches, connect, primary_of
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(4, "details of caches, beyond the main path")
+pytestmark = pytest.mark.rotates("details of caches, beyond the main path")
 
 
 @pytest.fixture(scope="module")

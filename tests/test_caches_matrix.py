@@ -39,7 +39,7 @@ ENTRIES = {f"key:{n}": [f"value {n}", TOMORROW + n] for n in range(60)}
 
 pytestmark = [
     pytest.mark.timeout(720),
-    pytest.mark.rotates(3, "repeats its cases on each engine"),
+    pytest.mark.rotates("repeats its cases on each engine"),
     pytest.mark.takes_turns("upgrade"),
 ]
 

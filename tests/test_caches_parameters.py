@@ -9,7 +9,7 @@ from harness.aws import error_of
 from harness.caches import Caches, connect, memcached, primary_of
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(4, "details of caches, beyond the main path")
+pytestmark = pytest.mark.rotates("details of caches, beyond the main path")
 
 # These stand for other settings of the engine, or need cluster mode, or an allocator that Debian's build lacks.
 OF_OTHERS = ("activedefrag", "client-output-buffer-limit-", "cluster-", "rename-commands", "reserved-memory")

@@ -8,7 +8,7 @@ from harness.aws import error_of
 from harness.caches import Caches, connect, primary_of
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "details of caches, beyond the main path")
+pytestmark = pytest.mark.rotates("details of caches, beyond the main path")
 
 OLD, NEW = "old-password-0123456", "new-password-0123456"
 # Each engine refuses some of these rules in an ACL file.

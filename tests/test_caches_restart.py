@@ -11,7 +11,7 @@ from harness import processes
 from harness.caches import Caches, connect, follow_slots, memcached, primary_of
 from harness.poll import holds, until
 
-pytestmark = pytest.mark.rotates(2, "plays rounds of faults")
+pytestmark = pytest.mark.rotates("plays rounds of faults")
 
 KEYS = 200
 

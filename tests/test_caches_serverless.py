@@ -17,7 +17,7 @@ from harness.poll import until
 from harness.serverless_caches import ServerlessCaches
 from harness.watch import Watch
 
-pytestmark = pytest.mark.rotates(1, "waits for metrics over time")
+pytestmark = pytest.mark.rotates("waits for metrics over time")
 
 MIB = 1 << 20
 

@@ -13,7 +13,7 @@ from harness.caches import Caches, connect, primary_of
 from harness.files import files_below
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(4, "waits for backups and restores")
+pytestmark = pytest.mark.rotates("waits for backups and restores")
 
 TAKEN_S = 90
 KEYS = 2_000

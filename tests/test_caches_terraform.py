@@ -4,7 +4,7 @@ import pytest
 from harness.caches import Caches
 from harness.terraform import terraform_in
 
-pytestmark = pytest.mark.rotates(4, "Terraform's provider waits for minutes")
+pytestmark = pytest.mark.rotates("Terraform's provider waits for minutes")
 
 APPLY_S = 300
 

@@ -8,7 +8,7 @@ from harness import readme
 from harness.region import TARGET
 
 pytestmark = [
-    pytest.mark.rotates(4, "builds a release"),
+    pytest.mark.rotates("builds a release"),
     pytest.mark.needs("installed"),
 ]
 

@@ -11,7 +11,7 @@ import pytest
 from harness.aws import Rds
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "starts regions with settings of their own")
+pytestmark = pytest.mark.rotates("starts regions with settings of their own")
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ GUEST_S = 600
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest runs this host's programs on an amd64 kernel")
 @pytest.mark.needs("kernel")
-@pytest.mark.rotates(3, "boots an emulated machine")
+@pytest.mark.rotates("boots an emulated machine")
 @pytest.mark.alone
 @pytest.mark.timeout(GUEST_S + 60)
 def test_an_engine_is_throttled_and_killed_at_the_limits_of_its_class(tmp_path):

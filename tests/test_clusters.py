@@ -13,7 +13,7 @@ pytestmark = [
     pytest.mark.skipif(
         not os.access("/dev/fuse", os.R_OK | os.W_OK), reason="volumes are mounted with /dev/fuse"
     ),
-    pytest.mark.rotates(4, "details of clusters, beyond the main path"),
+    pytest.mark.rotates("details of clusters, beyond the main path"),
 ]
 
 

@@ -10,7 +10,7 @@ from judge import allowances, engines
 from judge.compare import contents, differences, unreadable
 from judge.things import AutoIncrement, EventStatus, Memory, Prepared, Rows, Sequence, Unlogged
 
-pytestmark = pytest.mark.rotates(2, "repeats its cases on each engine")
+pytestmark = pytest.mark.rotates("repeats its cases on each engine")
 
 POSTGRES = """
     create table t (id serial primary key, note text, share float8); insert into t (note, share) values ('a', 1)

@@ -17,7 +17,7 @@ from harness.database import Database
 
 pytestmark = [
     pytest.mark.skipif(not faults.is_root(), reason="needs root, to run as somebody else"),
-    pytest.mark.rotates(2, "details of security, beyond the main path"),
+    pytest.mark.rotates("details of security, beyond the main path"),
 ]
 
 ACCOUNTS, MOUNTS = "an account for each resource", "mount namespaces"

@@ -10,7 +10,7 @@ from harness.aurora import Clusters
 from harness.aws import Rds
 from harness.caches import Caches
 
-pytestmark = pytest.mark.rotates(2, "details of connections, beyond the main path")
+pytestmark = pytest.mark.rotates("details of connections, beyond the main path")
 
 MANAGED = {"MasterUsername": "app", "ManageMasterUserPassword": True}
 

@@ -16,7 +16,7 @@ from harness.console import MARKUP, create, delete, go, panel, press, submit, ta
 from harness.items import make_table
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "drives a browser")
+pytestmark = pytest.mark.rotates("drives a browser")
 
 EAST, WEST = "us-east-1", "eu-west-1"
 

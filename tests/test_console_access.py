@@ -13,7 +13,7 @@ from harness.browser import ask, session
 from harness.poll import until
 from harness.region import BINARY
 
-pytestmark = pytest.mark.rotates(1, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
 CALLS = ["watch", "aws", "act", "backups", "logs", "metric"]
 KILL = {"on": "zone", "zone": "us-east-1a", "verb": "kill"}

@@ -15,7 +15,7 @@ from harness.browser import chromium, link, tab
 from harness.console import go, panel, press, snippet, task
 from harness.dynamodb import dynamodb, items_of, make_table, put, wait_active
 
-pytestmark = [pytest.mark.timeout(600), pytest.mark.rotates(3, "drives a browser")]
+pytestmark = [pytest.mark.timeout(600), pytest.mark.rotates("drives a browser")]
 
 
 @pytest.fixture(scope="module")

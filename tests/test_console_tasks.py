@@ -41,7 +41,7 @@ KINDS = [
 needs_fuse = pytest.mark.skipif(not os.access("/dev/fuse", os.R_OK | os.W_OK), reason="needs /dev/fuse")
 pytestmark = [
     pytest.mark.timeout(600),
-    pytest.mark.rotates(3, "drives a browser"),
+    pytest.mark.rotates("drives a browser"),
 ]
 
 

@@ -12,7 +12,7 @@ from harness.database import Database
 from harness.faults import wait_in_sync
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "plays rounds of faults")
+pytestmark = pytest.mark.rotates("plays rounds of faults")
 
 # What nodes log when they begin a step, in the order of the creation.
 STEPS = [

@@ -10,7 +10,7 @@ from harness.aurora import Clusters
 from harness.aws import MASTER, PASSWORD, client, error_of
 from harness.proxies import ROLE, SUBNETS, credentials
 
-pytestmark = pytest.mark.rotates(3, "details of an API, beyond the main path")
+pytestmark = pytest.mark.rotates("details of an API, beyond the main path")
 
 OWN = {"DBProxyName": "own"}
 GROUP = {**OWN, "TargetGroupName": "default"}

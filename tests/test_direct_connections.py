@@ -14,7 +14,7 @@ from harness.database import Database
 from harness.faults import member, wait_in_sync
 from harness.poll import holds, until
 
-pytestmark = pytest.mark.rotates(3, "details of connections, beyond the main path")
+pytestmark = pytest.mark.rotates("details of connections, beyond the main path")
 
 CUT_S = 20
 

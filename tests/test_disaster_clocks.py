@@ -10,7 +10,7 @@ from harness.dynamodb import dynamodb, eventually, items_of, make_table, moment,
 from harness.global_tables import EU, US, all_hold, links, make_global
 from harness.node_clocks import NodeClocks
 
-pytestmark = pytest.mark.rotates(2, "loses and recovers whole regions")
+pytestmark = pytest.mark.rotates("loses and recovers whole regions")
 
 DAY_S = 86_400
 

@@ -20,7 +20,7 @@ from harness.poll import until
 from harness.restores import moment
 from harness.streams import StreamReader, stream_of
 
-pytestmark = pytest.mark.rotates(3, "loses and recovers whole regions")
+pytestmark = pytest.mark.rotates("loses and recovers whole regions")
 
 
 @pytest.fixture

@@ -1,8 +1,10 @@
 """Damaged files of a node are refilled from the other zones, and never give wrong answers."""
 
+import itertools
 import os
 import random
 import re
+import zlib
 
 import pytest
 
@@ -10,17 +12,16 @@ from harness import runbooks
 from harness.aurora import Clusters
 from harness.aws import Rds
 from harness.caches import Caches
-from harness.disasters import flip, wait_archived, warnings, with_own_archive
+from harness.disasters import HARMS, flip, wait_archived, warnings, with_own_archive
 from harness.dynamodb import dynamodb, items_of, make_table, put, set_recovery
 from harness.files import files_below
 from harness.poll import holds, until
 
-pytestmark = pytest.mark.rotates(4, "loses and recovers whole regions")
+pytestmark = pytest.mark.rotates("loses and recovers whole regions")
 
 NODE = "us-east-1b-1"
 LOGS = ("raft", "dynamodb/log/log")
-HARMS = {"flip": flip, "cut": os.truncate, "remove": lambda path, _: path.unlink()}
-# No restore of a resource reads these. A snapshot's listing only lets the next one be incremental.
+# No restore of a resource reads these. test_archive_rot.py harms them.
 NOT_RESTORED = {"catalog", "checksums", "listing.json.data", "listing.json.meta"}
 SEED = int(os.environ.get("SEED", "38"))
 
@@ -97,7 +98,10 @@ def test_three_damaged_catalogs_do_not_become_an_empty_one(make_region):
 
 
 @pytest.mark.timeout(1800)
-def test_each_kind_of_file_is_flipped_cut_and_removed(make_region):
+@pytest.mark.takes_turns("turn")
+@pytest.mark.parametrize("turn", range(len(HARMS)))
+def test_each_kind_of_file_is_flipped_cut_and_removed(make_region, turn):
+    """Each kind gets each harm in one of the turns."""
     region, chance = make_region(), random.Random(SEED)
     tables, items = with_items(region)
     clusters = Clusters(region)
@@ -113,7 +117,7 @@ def test_each_kind_of_file_is_flipped_cut_and_removed(make_region):
 
     for kind in kinds():
         region.kill_node(NODE)
-        file, harm = kinds()[kind], chance.choice(list(HARMS))
+        file, harm = kinds()[kind], list(HARMS)[(zlib.crc32(kind.encode()) + turn) % len(HARMS)]
         print(f"seed {SEED}: {harm} {file}")
         HARMS[harm](file, chance.randrange(len(head(file))))
         region.start_node(NODE)
@@ -158,8 +162,8 @@ def test_harm_to_any_file_of_a_backup_is_noticed(make_region):
     wait_archived(region, "orders", "shop", "books")
     region.stop()
     verify, unnoticed = ("backups", "--archive", region.archive, "--verify"), []
-    for file in filter(os.path.exists, files):
-        whole, harm = file.read_bytes(), chance.choice(list(HARMS))
+    for file, harm in itertools.product(filter(os.path.exists, files), HARMS):
+        whole = file.read_bytes()
         HARMS[harm](file, chance.randrange(len(whole) - 1))
         if "damaged backups" not in region.run(*verify, check=False).stderr:
             unnoticed.append(f"seed {SEED}: {harm} {file}")

@@ -9,7 +9,7 @@ from harness.terraform import terraform_in
 APPLY_S = 600
 pytestmark = [
     pytest.mark.timeout(3 * APPLY_S),
-    pytest.mark.rotates(3, "Terraform's provider waits for minutes"),
+    pytest.mark.rotates("Terraform's provider waits for minutes"),
 ]
 
 SOURCES = """

@@ -16,7 +16,7 @@ from harness.mysql import MysqlDatabase
 from harness.poll import holds, until
 
 pytestmark = [
-    pytest.mark.rotates(2, "loses and recovers whole regions"),
+    pytest.mark.rotates("loses and recovers whole regions"),
     pytest.mark.takes_turns("engine"),
 ]
 

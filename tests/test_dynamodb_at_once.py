@@ -8,7 +8,7 @@ from harness.aws import client
 from harness.dynamodb import definitions, keys, wait_active, wait_gone
 from harness.streams import stream_of
 
-pytestmark = pytest.mark.rotates(4, "needs much data or load")
+pytestmark = pytest.mark.rotates("needs much data or load")
 
 NAMES = [f"table-{n}" for n in range(100)]
 

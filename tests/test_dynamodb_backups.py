@@ -23,7 +23,7 @@ from harness.payments import Payments, receipts_of
 from harness.poll import until
 from harness.streams import stream_of
 
-pytestmark = pytest.mark.rotates(2, "waits for backups and restores")
+pytestmark = pytest.mark.rotates("waits for backups and restores")
 
 WITHIN_S = 90
 

@@ -5,7 +5,7 @@ import pytest
 from harness.aws import error_of
 from harness.dynamodb import definitions, dynamodb, index, keys, wait_active
 
-pytestmark = pytest.mark.rotates(1, "details of tables, beyond the main path")
+pytestmark = pytest.mark.rotates("details of tables, beyond the main path")
 
 TABLE = "edges"
 KEY = {"pk": {"S": "a"}}

@@ -12,7 +12,7 @@ from harness.aws import error_of
 from harness.items import Writers, dynamodb, ids, make_table
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(4, "plays rounds of faults")
+pytestmark = pytest.mark.rotates("plays rounds of faults")
 
 # `make soak` asks for more.
 ROUNDS = int(os.environ.get("QUORATE_SOAK_ROUNDS", "3"))
@@ -38,6 +38,7 @@ def answers(api, table, **more):
 
 
 @pytest.mark.parametrize("fault", ["kill-zone", "pause-zone"])
+@pytest.mark.smoke("DynamoDB loses no acknowledged write", only="kill-zone")
 @pytest.mark.always("README: DynamoDB loses no acknowledged write")
 def test_the_leaders_zone_is_lost_under_load(region, whole, fault):
     """Writes come back after an election, eventual reads never fail, and all answers fit into one order."""

@@ -4,7 +4,7 @@ import pytest
 from harness.dynamodb import dynamodb, index, make_table
 from harness.freshness import stale_shares
 
-pytestmark = pytest.mark.rotates(4, "details of tables, beyond the main path")
+pytestmark = pytest.mark.rotates("details of tables, beyond the main path")
 
 
 def table(region):

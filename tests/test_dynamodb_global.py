@@ -26,7 +26,7 @@ from harness.global_tables import (
 from harness.poll import holds, until
 from harness.streams import StreamReader
 
-pytestmark = pytest.mark.rotates(1, "runs several regions")
+pytestmark = pytest.mark.rotates("runs several regions")
 
 
 @pytest.fixture(scope="module")

@@ -13,7 +13,7 @@ from harness.global_tables import AGREED_S, AP, EU, REGIONS, US, links, refusal,
 from harness.poll import until
 from harness.streams import StreamReader, stream_of
 
-pytestmark = pytest.mark.rotates(4, "runs several regions")
+pytestmark = pytest.mark.rotates("runs several regions")
 
 KEY = {"pk": {"S": "k"}}
 STRONG = {"MultiRegionConsistency": "STRONG", "ReplicaUpdates": updates("Create", EU, AP)}

@@ -5,7 +5,7 @@ from harness.dynamodb import dynamodb, eventually, put
 from harness.global_tables import EU, US, all_hold
 from harness.terraform import terraform_in
 
-pytestmark = pytest.mark.rotates(3, "Terraform's provider waits for minutes")
+pytestmark = pytest.mark.rotates("Terraform's provider waits for minutes")
 
 APPLY_S = 300
 

@@ -12,7 +12,7 @@ import botocore.exceptions
 import pytest
 from harness.items import dynamodb, make_table
 
-pytestmark = pytest.mark.rotates(2, "needs much data or load")
+pytestmark = pytest.mark.rotates("needs much data or load")
 
 ITEMS = int(os.environ.get("QUORATE_GROWTH_ITEMS", "20000"))
 LOADERS = 4

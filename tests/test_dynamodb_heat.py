@@ -8,7 +8,7 @@ import pytest
 from harness.items import Writers, dynamodb, ids, make_table
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "needs much data or load")
+pytestmark = pytest.mark.rotates("needs much data or load")
 
 COUNTERS = 40
 

@@ -9,7 +9,7 @@ from harness.items import Writers, dynamodb, ids, make_table
 from harness.poll import until
 from harness.region import CommandFailed
 
-pytestmark = pytest.mark.rotates(2, "plays rounds of faults")
+pytestmark = pytest.mark.rotates("plays rounds of faults")
 
 ZONES = [f"us-east-1{letter}" for letter in "abc"]
 REPLACED_S = 60

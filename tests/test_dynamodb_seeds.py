@@ -15,7 +15,7 @@ from harness.dynamodb import all_pages, definitions, dynamodb, eventually, index
 from harness.poll import until
 from harness.region import CommandFailed
 
-pytestmark = pytest.mark.rotates(4, "needs much data or load")
+pytestmark = pytest.mark.rotates("needs much data or load")
 
 ZONES = ("us-east-1a", "us-east-1b", "us-east-1c")
 WITHIN_S = 150

@@ -5,7 +5,7 @@ from harness.dynamodb import dynamodb, items_of, make_table
 from harness.payments import Payments, receipts_of
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "details of tables, beyond the main path")
+pytestmark = pytest.mark.rotates("details of tables, beyond the main path")
 
 
 def test_acknowledged_transactions_are_whole_while_their_partitions_split(make_region):

@@ -11,7 +11,7 @@ from harness.payments import Payments, receipts_of
 from harness.poll import until
 from harness.streams import StreamReader, stream_of
 
-pytestmark = pytest.mark.rotates(1, "details of tables, beyond the main path")
+pytestmark = pytest.mark.rotates("details of tables, beyond the main path")
 
 OFF = {"StreamSpecification": {"StreamEnabled": False}}
 

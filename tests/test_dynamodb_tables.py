@@ -5,7 +5,7 @@ from harness.aws import command_line, error_of
 from harness.dynamodb import definitions, dynamodb, index, keys, make_table, wait_active, wait_gone
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(2, "details of tables, beyond the main path")
+pytestmark = pytest.mark.rotates("details of tables, beyond the main path")
 
 UNITS = {"ReadCapacityUnits": 5, "WriteCapacityUnits": 5}
 

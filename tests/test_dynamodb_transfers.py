@@ -23,7 +23,7 @@ from harness.dynamodb import (
 )
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(4, "waits for backups and restores")
+pytestmark = pytest.mark.rotates("waits for backups and restores")
 
 RICH = {
     "pk": {"S": 'rich "김밥"\n'},

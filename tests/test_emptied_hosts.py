@@ -7,7 +7,7 @@ from harness.database import Database
 from harness.faults import wait_in_sync, wait_primary, zone_of
 from harness.ledger import Ledger
 
-pytestmark = pytest.mark.rotates(4, "plays rounds of faults")
+pytestmark = pytest.mark.rotates("plays rounds of faults")
 
 BACK_S = 90
 

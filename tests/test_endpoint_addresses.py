@@ -11,7 +11,7 @@ from harness.caches import Caches, connect, primary_of, reader_of
 from harness.database import Database
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "details of connections, beyond the main path")
+pytestmark = pytest.mark.rotates("details of connections, beyond the main path")
 
 PORTS = 24
 

@@ -10,7 +10,7 @@ from harness.database import Database
 from harness.own_host import PLAIN, Host
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(2, "details of connections, beyond the main path")
+pytestmark = pytest.mark.rotates("details of connections, beyond the main path")
 
 TOLD_S = 20
 NAME = "db1.quorate.us-east-1.rds.internal"

@@ -9,7 +9,7 @@ from harness import host_upgrade, roots
 from harness.aws import Rds, error_of
 from harness.mysql import MysqlClusters, MysqlDatabase, OwnMysqlClusters
 
-pytestmark = pytest.mark.rotates(4, "adds engines to a region")
+pytestmark = pytest.mark.rotates("adds engines to a region")
 
 MYSQL_SAYS = "mysqld  Ver 8.0.33 for Linux on x86_64 (Source distribution)"
 

@@ -15,7 +15,7 @@ from harness.aws import error_of
 from harness.database import Database
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(4, "adds engines to a region")
+pytestmark = pytest.mark.rotates("adds engines to a region")
 
 HOME = "/usr/lib/postgresql/17"
 TOOLS = ["postgres", "initdb", "pg_basebackup", "pg_controldata", "pg_ctl", "pg_rewind"]

@@ -13,7 +13,7 @@ from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.poll import until
 
 pytestmark = [
-    pytest.mark.rotates(4, "repeats its cases on each engine"),
+    pytest.mark.rotates("repeats its cases on each engine"),
     pytest.mark.takes_turns("site"),
 ]
 

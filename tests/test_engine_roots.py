@@ -18,7 +18,7 @@ from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.poll import until
 from harness.region import OUTSIDE_TMP
 
-pytestmark = pytest.mark.rotates(3, "adds engines to a region")
+pytestmark = pytest.mark.rotates("adds engines to a region")
 
 POSTGRES = "/usr/lib/postgresql/17/bin/postgres"
 

@@ -16,7 +16,7 @@ FEW_SEEDS = {"postgres": range(3, 6), "postgres-17": range(1, 3), "mariadb": ran
 pytestmark = [
     pytest.mark.flaky(reruns=0),
     pytest.mark.timeout(900),
-    pytest.mark.rotates(3, "repeats its cases on each engine"),
+    pytest.mark.rotates("repeats its cases on each engine"),
     pytest.mark.takes_turns("name"),
 ]
 

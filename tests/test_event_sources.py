@@ -13,7 +13,7 @@ from harness.dynamodb import dynamodb, eventually, make_table, put
 from harness.poll import until
 from harness.streams import StreamReader
 
-pytestmark = pytest.mark.rotates(1, "details of streams, beyond the main path")
+pytestmark = pytest.mark.rotates("details of streams, beyond the main path")
 
 handlers, published = {}, []
 

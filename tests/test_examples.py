@@ -12,7 +12,7 @@ from harness.poll import until
 from harness.ports import free_port
 from harness.region import ROOT
 
-pytestmark = pytest.mark.rotates(2, "follows whole guides")
+pytestmark = pytest.mark.rotates("follows whole guides")
 
 EXAMPLES = ROOT / "examples"
 RUN_S = 200

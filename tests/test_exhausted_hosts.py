@@ -16,7 +16,7 @@ from harness.host_region import needs_hosts, three_hosts
 from harness.poll import until
 from harness.soak_gray_faults import FlappingLink
 
-pytestmark = [needs_hosts, pytest.mark.timeout(300), pytest.mark.rotates(4, "sets up hosts of its own")]
+pytestmark = [needs_hosts, pytest.mark.timeout(300), pytest.mark.rotates("sets up hosts of its own")]
 
 FAILOVER_S = 20
 

@@ -11,7 +11,7 @@ from harness.aws import MASTER, PASSWORD, Rds
 from harness.database import Database
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(2, "adds engines to a region")
+pytestmark = pytest.mark.rotates("adds engines to a region")
 
 PARAMETERS = {
     "shared_preload_libraries": "pg_stat_statements,pgaudit,pg_cron",

@@ -13,7 +13,7 @@ from harness.poll import Late, holds, until
 from harness.stock import USER, StockServer, login, program
 
 pytestmark = [
-    pytest.mark.rotates(1, "details of instances, beyond the main path"),
+    pytest.mark.rotates("details of instances, beyond the main path"),
     pytest.mark.takes_turns("source"),
 ]
 

@@ -16,7 +16,7 @@ from harness.database import Database
 from harness.poll import until
 from harness.region import BINARY
 
-pytestmark = pytest.mark.rotates(1, "follows whole guides")
+pytestmark = pytest.mark.rotates("follows whole guides")
 
 needs_root = pytest.mark.skipif(not faults.is_root(), reason="needs root, for mount namespaces")
 

@@ -8,7 +8,7 @@ from harness.aws import client, command_line, error_of
 from harness.fis import ROLE, Fis, put_alarm, stopped_by, target, wait
 from harness.terraform import terraform_in
 
-pytestmark = pytest.mark.rotates(1, "starts regions with settings of their own")
+pytestmark = pytest.mark.rotates("starts regions with settings of their own")
 
 NOWHERE = "arn:aws:rds:us-east-1:123456789012:db:nowhere"
 REBOOT = {"boot": {"actionId": "aws:rds:reboot-db-instances", "targets": {"DBInstances": "db"}}}

@@ -19,7 +19,7 @@ from harness.monitoring import metrics_in_use, promtool
 from harness.poll import holds, until
 from harness.region import ROOT
 
-pytestmark = pytest.mark.rotates(1, "plays rounds of faults")
+pytestmark = pytest.mark.rotates("plays rounds of faults")
 
 CHAOS = {"chaos": "yes"}
 TAGS = [{"Key": "chaos", "Value": "yes"}]
@@ -91,6 +91,7 @@ def shows(region, *lines):
     until(lambda: set(lines) <= set(page(region).splitlines()), 30, f"the page has {lines}", pause=0.5)
 
 
+@pytest.mark.needs("promtool")
 def test_the_page_has_every_metric_that_dashboard_and_alerts_name(region):
     def sampled():
         return set(re.findall(r"^quorate_\w+", page(region), re.MULTILINE))

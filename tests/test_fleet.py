@@ -18,7 +18,7 @@ STORM = re.compile(r".*(?:had lapsed|LeaseLapsed|takes over from|withdraws from)
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="needs /dev/fuse"),
-    pytest.mark.rotates(4, "runs dozens of engines"),
+    pytest.mark.rotates("runs dozens of engines"),
     pytest.mark.timeout(600 * SCALE),
 ]
 

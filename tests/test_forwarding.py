@@ -25,7 +25,7 @@ from harness.aws import Rds, client, error_of
 from harness.dynamodb import definitions, items_of, keys, make_table, put, set_recovery
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "details of connections, beyond the main path")
+pytestmark = pytest.mark.rotates("details of connections, beyond the main path")
 
 THEIRS = Credentials("theirs", "their-secret")
 PIECE = b"x" * 70_000

@@ -7,7 +7,7 @@ import pytest
 from harness import faults, manual
 from harness.terraform import mirror
 
-pytestmark = pytest.mark.rotates(4, "Terraform's provider waits for minutes")
+pytestmark = pytest.mark.rotates("Terraform's provider waits for minutes")
 
 STACK = """
 provider "aws" { region = "eu-north-1" }

@@ -17,7 +17,7 @@ from harness.poll import until
 
 pytestmark = [
     pytest.mark.timeout(900),
-    pytest.mark.rotates(1, "runs several regions"),
+    pytest.mark.rotates("runs several regions"),
     pytest.mark.takes_turns("engine", "kind"),
 ]
 ASIA = "ap-northeast-2"

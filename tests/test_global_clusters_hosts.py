@@ -11,7 +11,7 @@ from harness.host_region import DATA, HOSTS, Gateway, needs_hosts, three_hosts
 from harness.ledger import Ledger
 from harness.poll import until
 
-pytestmark = [needs_hosts, pytest.mark.timeout(900), pytest.mark.rotates(1, "runs six hosts")]
+pytestmark = [needs_hosts, pytest.mark.timeout(900), pytest.mark.rotates("runs six hosts")]
 ABROAD = ("10.0.21.1", "10.0.22.1", "10.0.23.1")
 
 

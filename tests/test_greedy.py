@@ -19,7 +19,7 @@ from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.poll import until
 
 pytestmark = [
-    pytest.mark.rotates(1, "needs much data or load"),
+    pytest.mark.rotates("needs much data or load"),
     pytest.mark.takes_turns("engine"),
 ]
 

@@ -9,7 +9,7 @@ from harness.aws import error_of
 from harness.database import Database
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "details of instances, beyond the main path")
+pytestmark = pytest.mark.rotates("details of instances, beyond the main path")
 
 NAME = "tuned"
 GROUP = "tuning"

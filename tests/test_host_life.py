@@ -18,7 +18,7 @@ pytestmark = [
     needs_hosts,
     pytest.mark.flaky(reruns=0),
     pytest.mark.timeout(500),
-    pytest.mark.rotates(2, "sets up hosts of its own"),
+    pytest.mark.rotates("sets up hosts of its own"),
 ]
 
 FIRST, SECOND, THIRD = HOSTS

@@ -13,7 +13,7 @@ from harness.host_upgrade import MARIADB_SAYS, POSTGRES_SAYS, playing
 from harness.mysql import MysqlClusters
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "upgrades running engines")
+pytestmark = pytest.mark.rotates("upgrades running engines")
 
 MARIADB = shutil.which("mariadbd", path="/usr/sbin")
 

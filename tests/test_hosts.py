@@ -13,7 +13,7 @@ from harness.database import Database
 from harness.files import files_below
 from harness.ledger import Ledger
 
-pytestmark = pytest.mark.rotates(3, "sets up hosts of its own")
+pytestmark = pytest.mark.rotates("sets up hosts of its own")
 
 ORDINARY = "nobody"
 SECRETS = {"identity", "credentials", "ca", "gateway"}

@@ -9,7 +9,7 @@ from harness.access import ACCOUNT, User, allow, arn, denied, deny, holder, poli
 from harness.aws import client, command_line, error_of
 from harness.terraform import terraform_in
 
-pytestmark = pytest.mark.rotates(3, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
 STACK = """
 variable "action" {}

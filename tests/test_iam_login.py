@@ -16,7 +16,7 @@ from harness.files import files_with
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
 ON = {"EnableIAMDatabaseAuthentication": True}
 OWN_PASSWORD = "keeps-her-own-7"

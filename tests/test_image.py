@@ -21,7 +21,8 @@ from harness.roots import trixie
 pytestmark = [
     pytest.mark.skipif(not faults.is_root(), reason="needs root, for a network namespace and mounts"),
     pytest.mark.timeout(600),
-    pytest.mark.rotates(2, "builds and installs a package"),
+    pytest.mark.rotates("builds and installs a package"),
+    pytest.mark.needs("containers"),
 ]
 
 

@@ -16,7 +16,8 @@ from harness.region import ROOT
 pytestmark = [
     pytest.mark.skipif(not faults.is_root(), reason="needs root, for a network namespace and mounts"),
     pytest.mark.timeout(900),
-    pytest.mark.rotates(3, "builds and installs a package"),
+    pytest.mark.rotates("builds and installs a package"),
+    pytest.mark.needs("containers"),
 ]
 
 # Podman keeps all its state on the test's host, and needs neither systemd nor control groups there.

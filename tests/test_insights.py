@@ -22,7 +22,7 @@ from harness.page import CLIENT
 from harness.poll import until
 from harness.webhook import webhook
 
-pytestmark = [pytest.mark.timeout(600), pytest.mark.rotates(1, "waits for samples"), pytest.mark.takes_turns("engine")]
+pytestmark = [pytest.mark.timeout(600), pytest.mark.rotates("waits for samples"), pytest.mark.takes_turns("engine")]
 LOAD = {"Metric": "db.load.avg"}
 SLEEP = "select pg_sleep(?), ? as card"
 

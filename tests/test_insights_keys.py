@@ -10,7 +10,7 @@ from harness.dynamodb import definitions, dynamodb, eventually, index, make_tabl
 from harness.host_region import HOSTS, needs_hosts, three_hosts
 from harness.stacks import Stack, table
 
-pytestmark = pytest.mark.rotates(1, "waits for reports")
+pytestmark = pytest.mark.rotates("waits for reports")
 
 
 @pytest.fixture(scope="module")

@@ -12,7 +12,7 @@ from harness.files import files_below, files_with
 from harness.ledger import Ledger
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(3, "details of instances, beyond the main path")
+pytestmark = pytest.mark.rotates("details of instances, beyond the main path")
 
 NAME = "shop-1"
 

@@ -15,7 +15,7 @@ from harness.kms import RECOVERABLE, code_of, new_key, sse
 from harness.poll import until
 from harness.terraform import terraform_in
 
-pytestmark = pytest.mark.rotates(4, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
 CONTEXT = {"tenant": "é", "purpose": "test"}
 

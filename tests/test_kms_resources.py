@@ -11,7 +11,7 @@ from harness.dynamodb import make_table, put, set_recovery, wait_active
 from harness.kms import RECOVERABLE, code_of, new_key, sse
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
 NO_KEY = "KMSKeyNotAccessibleFault"
 SOON = {"Delay": 0.3, "MaxAttempts": 300}

@@ -8,7 +8,7 @@ from harness.aws import client
 from harness.dynamodb import make_table, put
 from harness.kms import code_of, new_key, sse
 
-pytestmark = pytest.mark.rotates(4, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
 
 @pytest.fixture(scope="module")

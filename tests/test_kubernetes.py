@@ -17,7 +17,7 @@ from harness.pods import CLIENT, MANIFESTS, ZONE, Cluster, manifests
 from harness.poll import until
 from harness.region import ROOT
 
-pytestmark = pytest.mark.rotates(3, "builds and installs a package")
+pytestmark = pytest.mark.rotates("builds and installs a package")
 
 needs_root = pytest.mark.skipif(not faults.is_root(), reason="needs root, for network namespaces")
 

@@ -26,7 +26,8 @@ pytestmark = [
     pytest.mark.skipif(not faults.is_root(), reason="needs root, for namespaces"),
     pytest.mark.skipif(bool(MISSING), reason=f"needs {MISSING}: see scripts/kube-cluster"),
     pytest.mark.timeout(1800),
-    pytest.mark.rotates(3, "builds and installs a package"),
+    pytest.mark.rotates("builds and installs a package"),
+    pytest.mark.needs("containers", "kubernetes"),
 ]
 
 KUBE = "kubectl --namespace quorate"

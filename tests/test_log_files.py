@@ -14,7 +14,7 @@ from harness.faults import wait_in_sync, wait_primary
 from harness.mysql import MysqlClusters, MysqlDatabase, OwnMysqlClusters
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "details of instances, beyond the main path")
+pytestmark = pytest.mark.rotates("details of instances, beyond the main path")
 
 SLOW = "slowquery/mysql-slowquery.log"
 GENERAL = "general/mysql-general.log"

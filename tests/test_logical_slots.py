@@ -16,7 +16,7 @@ from harness.faults import wait_in_sync, wait_primary
 from harness.poll import until
 
 pytestmark = [
-    pytest.mark.rotates(1, "repeats its cases on each engine"),
+    pytest.mark.rotates("repeats its cases on each engine"),
     pytest.mark.takes_turns("prepared"),
 ]
 

@@ -14,7 +14,7 @@ from harness.upgrades import failing_after_the_check
 from harness.poll import until
 from harness.region import OUTSIDE_TMP
 
-pytestmark = pytest.mark.rotates(1, "upgrades running engines")
+pytestmark = pytest.mark.rotates("upgrades running engines")
 
 POSTGRES = "/usr/lib/postgresql/17/bin/postgres"
 UPGRADED_S = 90

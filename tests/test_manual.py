@@ -19,7 +19,7 @@ from harness.terminal import Terminal
 
 pytestmark = [
     pytest.mark.timeout(900),
-    pytest.mark.rotates(4, "follows whole guides"),
+    pytest.mark.rotates("follows whole guides"),
 ]
 
 INDEX = "docs/README.md"
@@ -173,7 +173,7 @@ def test_a_wrong_block_is_found(terminal, block):
 
 
 @follows("README.md", "Three steps")
-@pytest.mark.always("README: the three steps")
+@pytest.mark.smoke("README: the three steps")
 def test_the_readme_keeps_its_rows_through_a_failover(empty, terminal, blocks):
     assert "KEPT" in terminal.run(*blocks)
     assert any(member["epoch"] > 1 for member in empty.members("db1"))

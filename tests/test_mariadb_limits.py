@@ -10,7 +10,7 @@ from harness.aws import MASTER, PASSWORD
 from harness.mysql import MysqlDatabase, check_pause
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "repeats its cases on each engine")
+pytestmark = pytest.mark.rotates("repeats its cases on each engine")
 
 DENIED = {1045, 1227}
 ADMIN = "definer = rdsadmin@localhost"

@@ -22,7 +22,7 @@ each_service = pytest.mark.parametrize("service", models.SERVICES)
 # The first test that needs it waits for a tour through all actions.
 pytestmark = [
     pytest.mark.timeout(480),
-    pytest.mark.rotates(2, "creates a resource for each request member"),
+    pytest.mark.rotates("creates a resource for each request member"),
 ]
 
 

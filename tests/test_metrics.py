@@ -23,7 +23,7 @@ from harness.mysql import MysqlDatabase
 from harness.poll import until
 from harness.watch import Watch
 
-pytestmark = pytest.mark.rotates(1, "waits for metrics over time")
+pytestmark = pytest.mark.rotates("waits for metrics over time")
 
 GIB = 1 << 30
 

@@ -12,7 +12,7 @@ from harness.matrix import ENGINES, open_site
 from harness.poll import until
 from harness.watch import Watch
 
-pytestmark = [pytest.mark.rotates(1, "waits for metrics over time"), pytest.mark.takes_turns("engine")]
+pytestmark = [pytest.mark.rotates("waits for metrics over time"), pytest.mark.takes_turns("engine")]
 MB = 1_000_000
 
 

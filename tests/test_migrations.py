@@ -16,7 +16,7 @@ from harness.upgrades import ODD_VIEW
 
 pytestmark = [
     pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="needs /dev/fuse"),
-    pytest.mark.rotates(3, "upgrades running engines"),
+    pytest.mark.rotates("upgrades running engines"),
 ]
 
 UPGRADED_S = 240

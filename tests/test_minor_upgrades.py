@@ -17,7 +17,7 @@ from harness.mysql import MysqlClusters
 
 from judge import engines
 
-pytestmark = pytest.mark.rotates(2, "upgrades running engines")
+pytestmark = pytest.mark.rotates("upgrades running engines")
 
 
 def test_every_server_restarts_in_its_turn_and_no_commit_is_lost(make_region):

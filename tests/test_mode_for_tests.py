@@ -17,7 +17,7 @@ from harness.database import Database
 from harness.dynamodb import definitions, index, keys
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "starts regions with settings of their own")
+pytestmark = pytest.mark.rotates("starts regions with settings of their own")
 
 RESET = "/_quorate/reset"
 TABLE = {"KeySchema": keys("pk"), "AttributeDefinitions": definitions(pk="S"), "BillingMode": "PAY_PER_REQUEST"}

@@ -9,7 +9,7 @@ import yaml
 from harness.monitoring import ALERTS, panel_queries, promtool, rules
 from harness.region import ROOT
 
-pytestmark = pytest.mark.rotates(4, "waits for metrics over time")
+pytestmark = pytest.mark.rotates("waits for metrics over time")
 
 DB = 'region="r",kind="db-instance",id="db"'
 SERIES = {
@@ -67,6 +67,7 @@ def case(changed, firing):
     }
 
 
+@pytest.mark.needs("promtool")
 def test_each_alert_fires_on_its_trouble_alone(tmp_path):
     assert {f"Quorate{name}" for _, firing in TROUBLES for name in firing} == {rule["alert"] for rule in rules()}
     promtool("check", "rules", ALERTS)
@@ -82,6 +83,7 @@ def test_each_alert_says_what_to_do_and_is_in_the_manual():
         assert f"| `{rule['alert']}` | {rule['labels']['severity']} |" in manual
 
 
+@pytest.mark.needs("promtool")
 def test_prometheus_reads_each_query_of_the_dashboard(tmp_path):
     queries = [query.replace("$__rate_interval", "1m").replace("$region", ".*") for query in panel_queries()]
     recorded = [{"record": f"panel:{number}", "expr": query} for number, query in enumerate(queries)]

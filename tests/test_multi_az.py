@@ -14,7 +14,7 @@ from harness.faults import wait_in_sync, wait_primary, zone_of
 from harness.ledger import Ledger
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(4, "plays further failovers")
+pytestmark = pytest.mark.rotates("plays further failovers")
 
 NAME = "orders"
 ZONES = {"us-east-1a", "us-east-1b", "us-east-1c"}

@@ -12,7 +12,7 @@ from harness.faults import wait_in_sync, wait_primary
 from harness.ledger import Ledger
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "plays further failovers")
+pytestmark = pytest.mark.rotates("plays further failovers")
 
 NAME = "ledgers"
 DISK_MB = 360

@@ -10,7 +10,7 @@ from harness.mysql import MysqlDatabase
 from harness.poll import until
 
 pytestmark = [
-    pytest.mark.rotates(1, "plays further failovers"),
+    pytest.mark.rotates("plays further failovers"),
     pytest.mark.takes_turns("engine"),
 ]
 

@@ -11,7 +11,7 @@ from harness.ledger import Ledger
 from harness.mysql import MysqlDatabase
 from harness.poll import holds, until
 
-pytestmark = pytest.mark.rotates(1, "plays further failovers")
+pytestmark = pytest.mark.rotates("plays further failovers")
 
 NAME = "orders"
 ZONES = {"us-east-1a", "us-east-1b", "us-east-1c"}
@@ -34,7 +34,7 @@ def ledger(region, orders, whole):
         yield ledger
 
 
-@pytest.mark.always("README: Multi-AZ loses no acknowledged write")
+@pytest.mark.smoke("RDS loses no acknowledged write")
 def test_killing_the_primarys_zone_loses_nothing(region, rds, ledger):
     """The standby takes over at the same endpoint; the zones swap; events tell it; the old one comes back."""
     primary, standby = wait_in_sync(region, NAME)

@@ -9,7 +9,7 @@ from harness.ledger import Ledger
 from harness.multi_host import ZONES, MultiHost
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(2, "sets up hosts of its own")
+pytestmark = pytest.mark.rotates("sets up hosts of its own")
 
 
 @pytest.fixture(scope="module")

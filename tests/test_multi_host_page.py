@@ -10,7 +10,7 @@ from harness.poll import until
 
 pytestmark = [
     pytest.mark.skipif(not faults.is_root(), reason="needs root, for network namespaces"),
-    pytest.mark.rotates(3, "sets up hosts of its own"),
+    pytest.mark.rotates("sets up hosts of its own"),
 ]
 
 

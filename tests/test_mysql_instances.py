@@ -11,7 +11,7 @@ from harness.ledger import Ledger
 from harness.mysql import MysqlDatabase, check_tables
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "details of instances, beyond the main path")
+pytestmark = pytest.mark.rotates("details of instances, beyond the main path")
 
 BOTH = {"blog": "mysql", "till": "mariadb"}
 

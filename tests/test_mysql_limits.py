@@ -11,7 +11,7 @@ from judge.compare import contents, differences
 from judge.grammar.draft import Draft
 from judge.grammar.mysql_tables import odd_index_without_key
 
-pytestmark = [pytest.mark.rotates(1, "repeats its cases on each engine"), pytest.mark.takes_turns("rds")]
+pytestmark = [pytest.mark.rotates("repeats its cases on each engine"), pytest.mark.takes_turns("rds")]
 
 SET_GLOBAL = "set global sync_binlog = 0"
 RESERVED = [

@@ -15,7 +15,7 @@ from harness.mysql import MysqlDatabase, check_tables
 from harness.poll import until
 
 pytestmark = [
-    pytest.mark.rotates(4, "plays further failovers"),
+    pytest.mark.rotates("plays further failovers"),
     pytest.mark.takes_turns("orders"),
 ]
 

@@ -10,7 +10,7 @@ from harness.ledger import Ledger
 from harness.mysql import MysqlDatabase, check_tables
 from harness.poll import Late, until
 
-pytestmark = pytest.mark.rotates(1, "adds engines to a region")
+pytestmark = pytest.mark.rotates("adds engines to a region")
 
 # Each line is something that MySQL 8 has, and MariaDB has not or has in other words.
 SCHEMA = [

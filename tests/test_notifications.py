@@ -18,7 +18,7 @@ from harness.stacks import WITH_TOOLS
 from harness.watch import Watch
 from harness.webhook import webhook
 
-pytestmark = [pytest.mark.timeout(600), pytest.mark.rotates(1, "runs moto, or three hosts")]
+pytestmark = [pytest.mark.timeout(600), pytest.mark.rotates("runs moto, or three hosts")]
 FAILOVERS = {"SubscriptionName": "failovers", "SourceType": "db-instance", "EventCategories": ["failover"]}
 
 

@@ -15,7 +15,7 @@ from harness.poll import until
 from harness.watch import Watch
 from harness.webhook import webhook
 
-pytestmark = [pytest.mark.timeout(600), pytest.mark.rotates(1, "waits until a loss has lasted")]
+pytestmark = [pytest.mark.timeout(600), pytest.mark.rotates("waits until a loss has lasted")]
 TOPIC = arn("sns", "ops")
 
 

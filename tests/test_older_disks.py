@@ -20,7 +20,7 @@ pytestmark = [
     needs_hosts,
     pytest.mark.flaky(reruns=0),
     pytest.mark.timeout(500),
-    pytest.mark.rotates(2, "sets up hosts of its own"),
+    pytest.mark.rotates("sets up hosts of its own"),
     pytest.mark.takes_turns("engine"),
 ]
 
@@ -156,6 +156,12 @@ def test_one_host_is_rolled_back_while_the_others_serve(region):
         assert len(ids(tables, table, ConsistentRead=True)) == ROWS
 
 
+def leaders(region):
+    """The host that leads each table, of those that have a leader. Each table has one partition."""
+    led = {table["name"]: table["partitions"][0]["leader"] for table in region.status()["tables"]}
+    return {name: NODES[node.rpartition("-")[0]] for name, node in led.items() if node}
+
+
 def test_tables_that_an_older_host_led_get_other_leaders(region):
     tables = dynamodb(region, retries={"max_attempts": 4})
     names = [f"table-{number}" for number in range(6)]
@@ -165,9 +171,19 @@ def test_tables_that_an_older_host_led_get_other_leaders(region):
     for name in names:
         tables.put_item(TableName=name, Item={"id": {"S": "one"}})
     region.wait_whole()
+    led = until(lambda: [name for name, host in leaders(region).items() if host == HOSTS[0]], 60, "it leads a table")
     region.kill(*HOSTS)
     region.roll_back(HOSTS[0], image)
     region.start(*HOSTS)
+    # Once it has caught up, it may lead again. So only the first leaders count.
+    first = {}
+
+    def have_leaders():
+        first.update(leaders(region) | first)
+        return first.keys() >= set(led)
+
+    until(have_leaders, 90, f"{led} have leaders", quiet=(AssertionError,), pause=0.02)
+    assert [name for name in led if first[name] == HOSTS[0]] == []
     for name in names:
         assert set(ids(tables, name, ConsistentRead=True)) == {"one"}
 

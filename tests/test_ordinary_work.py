@@ -12,7 +12,7 @@ from harness.database import Database
 from harness.mysql import MysqlClusters
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(4, "details of instances, beyond the main path")
+pytestmark = pytest.mark.rotates("details of instances, beyond the main path")
 
 needs_volumes = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
 

@@ -11,7 +11,7 @@ from harness.matrix import ENGINES, WITHIN_S, open_site
 from harness.poll import until
 
 pytestmark = [
-    pytest.mark.rotates(3, "repeats its cases on each engine"),
+    pytest.mark.rotates("repeats its cases on each engine"),
     pytest.mark.takes_turns("site"),
 ]
 

@@ -17,7 +17,7 @@ from permissions.player import Player
 from permissions.workload import draw_seed, drawer
 from permissions.world import World, settings
 
-pytestmark = pytest.mark.rotates(2, "two regions with every kind of resource")
+pytestmark = pytest.mark.rotates("two regions with every kind of resource")
 needs_no_region = pytest.mark.always("needs no region")
 
 SEEDS = range(1, len(DENIES) + 1)

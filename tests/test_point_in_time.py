@@ -12,7 +12,7 @@ from harness.mysql import MysqlDatabase
 from harness.poll import until
 
 pytestmark = [
-    pytest.mark.rotates(1, "waits for backups and restores"),
+    pytest.mark.rotates("waits for backups and restores"),
     pytest.mark.takes_turns("engine"),
 ]
 

@@ -14,7 +14,7 @@ import pytest
 from harness import processes
 from harness.region import BINARY, TMP
 
-pytestmark = pytest.mark.rotates(2, "plays rounds of faults")
+pytestmark = pytest.mark.rotates("plays rounds of faults")
 
 WHOLE_S = 480
 DATABASES = ["multi-az", "aurora", "global-database", "dynamodb-strong"]

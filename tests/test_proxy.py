@@ -20,7 +20,7 @@ from harness.proxies import Proxy, code_of, credentials, pool_of, rows, value
 from harness.proxy_sessions import CONNECTIONS, Sessions
 from harness.watch import Watch
 
-pytestmark = [pytest.mark.rotates(3, "runs on four engines"), pytest.mark.takes_turns("site")]
+pytestmark = [pytest.mark.rotates("runs on four engines"), pytest.mark.takes_turns("site")]
 
 SERIES = ("postgres-15", "postgres-18", "mariadb-10.11", "mysql-8.4")
 SEED = int(os.environ.get("QUORATE_SEED", "1"))

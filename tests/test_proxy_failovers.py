@@ -20,7 +20,7 @@ from harness.poll import until
 from harness.proxies import Proxy, code_of, value
 from judge import engines
 
-pytestmark = [pytest.mark.rotates(4, "plays failovers of six kinds of database"), pytest.mark.takes_turns("target")]
+pytestmark = [pytest.mark.rotates("plays failovers of six kinds of database"), pytest.mark.takes_turns("target")]
 
 CLUSTER = {"DBClusterIdentifier": "shop"}
 LARGER = "db.r6g.xlarge"

@@ -18,7 +18,7 @@ from harness.page import CLIENT, NODES
 from harness.poll import until
 from harness.proxies import Proxy, value
 
-pytestmark = pytest.mark.rotates(3, "sets up regions of its own")
+pytestmark = pytest.mark.rotates("sets up regions of its own")
 
 
 @pytest.mark.takes_turns("kind")

@@ -13,7 +13,7 @@ from harness.ledger import Ledger
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "plays further failovers")
+pytestmark = pytest.mark.rotates("plays further failovers")
 
 SOURCE = "source"
 

@@ -13,7 +13,7 @@ from harness.database import Database
 from harness.poll import until
 from harness.region import BINARY
 
-pytestmark = pytest.mark.rotates(2, "starts regions with settings of their own")
+pytestmark = pytest.mark.rotates("starts regions with settings of their own")
 
 EAST, WEST = "us-east-1", "eu-west-1"
 

@@ -14,7 +14,7 @@ from harness.mysql import MysqlDatabase
 from harness.poll import holds, until
 from harness.region import CommandFailed
 
-pytestmark = pytest.mark.rotates(2, "sets up hosts of its own")
+pytestmark = pytest.mark.rotates("sets up hosts of its own")
 
 EMPTIED_S = 120
 # Longer than the catalog is asked for one answer.

@@ -8,7 +8,7 @@ from harness.clocks import clock_ahead
 from harness.dynamodb import dynamodb, eventually, make_table, put
 from harness.global_tables import EU, US, all_hold, change_replica, refusal, replicas, updates, values
 
-pytestmark = pytest.mark.rotates(4, "runs several regions")
+pytestmark = pytest.mark.rotates("runs several regions")
 
 
 def link(caller, called):

@@ -68,10 +68,10 @@ def test_a_release_is_refused_at_once_where_images_cannot_be_built(tmp_path):
     assert "BUILDAH_ISOLATION" in refusal_of_release(tmp_path, f"{stand_ins}; git tag v1.2.3", platform.machine())
 
 
-@pytest.mark.rotates(3, "needs a program that only `make prefixes` installs")
+@pytest.mark.rotates("needs a program that only `make prefixes` installs")
 def test_the_workflows_pass_actionlint():
     actionlint = ROOTS / "actionlint/bin/actionlint"
     if not actionlint.exists():
         pytest.skip(f"there is no {actionlint}: run `make prefixes`, which needs micromamba")
-    workflows = (ROOT / ".github/workflows/release.yml", ROOT / "examples/testing/ci.yaml")
+    workflows = (*ROOT.glob(".github/workflows/*"), ROOT / "examples/testing/ci.yaml")
     assert run(actionlint, "-shellcheck", Path(sys.executable).with_name("shellcheck"), *workflows) == ""

@@ -8,7 +8,7 @@ import pytest
 
 from harness.aws import client
 
-pytestmark = pytest.mark.rotates(3, "repeats its cases on each engine")
+pytestmark = pytest.mark.rotates("repeats its cases on each engine")
 
 RELEASED = tomllib.loads((Path(__file__).parent / "stored" / "parameters.toml").read_text())
 AT_ONCE = 20

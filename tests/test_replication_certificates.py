@@ -9,7 +9,7 @@ from harness.database import Database
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(2, "repeats its cases on each engine")
+pytestmark = pytest.mark.rotates("repeats its cases on each engine")
 
 
 def certificate_of(region, made, folder):

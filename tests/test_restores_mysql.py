@@ -14,7 +14,7 @@ from harness.poll import until
 from harness.restores import moment, restore, wait_restorable
 
 pytestmark = [
-    pytest.mark.rotates(1, "waits for backups and restores"),
+    pytest.mark.rotates("waits for backups and restores"),
     pytest.mark.takes_turns("engine"),
 ]
 

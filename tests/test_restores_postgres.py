@@ -5,7 +5,7 @@ import pytest
 from harness.database import Database
 from harness.restores import moment, restore, wait_restorable
 
-pytestmark = pytest.mark.rotates(2, "waits for backups and restores")
+pytestmark = pytest.mark.rotates("waits for backups and restores")
 
 
 def test_a_database_that_is_dropped_after_the_moment_is_there(region, rds):

@@ -8,7 +8,7 @@ import pytest
 from harness.region import ROOT
 
 pytestmark = [
-    pytest.mark.rotates(3, "needs an application built"),
+    pytest.mark.rotates("needs an application built"),
     pytest.mark.needs("applications"),
 ]
 

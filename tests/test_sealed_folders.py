@@ -18,7 +18,7 @@ from harness.poll import until
 
 pytestmark = [
     pytest.mark.skipif(not (faults.is_root() and has_loop_devices()), reason="needs root and loop devices"),
-    pytest.mark.rotates(2, "details of security, beyond the main path"),
+    pytest.mark.rotates("details of security, beyond the main path"),
 ]
 
 SECRET, PLAIN = "sealed-Zq8xW2vK", "plain-Jd5mR7tB"

@@ -20,7 +20,7 @@ from harness.dynamodb import dynamodb, index, items_of, make_table, put, set_rec
 from harness.poll import until
 from harness.sealing import files_with, unsealed_objects
 
-pytestmark = pytest.mark.rotates(3, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
 # Random bytes, because compression would hide a word.
 # `stored/volumes-2` has them twice, in the encrypted cluster `books`.

@@ -7,7 +7,7 @@ from harness.aws import client, error_of
 from harness.models import IGNORED
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(2, "details beyond the main path")
+pytestmark = pytest.mark.rotates("details beyond the main path")
 
 
 def test_a_simulation_refuses_what_would_change_its_result(region):

@@ -11,7 +11,7 @@ from harness.ledger import Ledger
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "waits for backups and restores")
+pytestmark = pytest.mark.rotates("waits for backups and restores")
 
 TAKEN_S = 60
 DATABASES = {"postgres": Database, "mysql": MysqlDatabase}
@@ -46,6 +46,7 @@ def restore(region, rds, engine, snapshot, instance, **more):
     return DATABASES[engine](region, rds.wait_available(instance))
 
 
+@pytest.mark.smoke("a backup restores", only="postgres")
 def test_what_was_acknowledged_before_is_in_the_restored_instance(region, rds, made, engine):
     with Ledger(made[engine]) as ledger:
         before = ledger.acknowledged()

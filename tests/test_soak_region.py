@@ -13,7 +13,7 @@ from harness.host_region import needs_hosts
 # The faults that come first, each alone, by their names.
 FIRST = os.environ.get("QUORATE_SOAK_FIRST", "SmallMtu HungDisk OlderDiskAfterOutage").split()
 
-pytestmark = [needs_hosts, pytest.mark.rotates(4, "plays rounds of faults"), pytest.mark.timeout(soak.TIMEOUT_S)]
+pytestmark = [needs_hosts, pytest.mark.rotates("plays rounds of faults"), pytest.mark.timeout(soak.TIMEOUT_S)]
 
 
 def test_no_order_of_faults_loses_what_was_acknowledged():

@@ -9,7 +9,7 @@ from harness.region import previous_release
 pytestmark = [
     needs_hosts,
     pytest.mark.needs("previous"),
-    pytest.mark.rotates(2, "needs the last release built"),
+    pytest.mark.rotates("needs the last release built"),
     pytest.mark.timeout(soak.TIMEOUT_S),
 ]
 

@@ -15,7 +15,7 @@ from harness.poll import until
 from harness.proxies import ROLE, SUBNETS, credentials
 from harness.stacks import Stack, body, failing, get, resource, table
 
-pytestmark = pytest.mark.rotates(3, "details of stacks, beyond the main path")
+pytestmark = pytest.mark.rotates("details of stacks, beyond the main path")
 
 INDEXED = {"AttributeDefinitions": definitions(pk="S", by="S"), "GlobalSecondaryIndexes": [index("by-one", "by")]}
 STREAM = {"StreamSpecification": {"StreamViewType": "NEW_AND_OLD_IMAGES"}}

@@ -16,7 +16,7 @@ from harness.stacks import WITH_TOOLS, Stack, body, failing, get, resource, tabl
 from harness.watch import Watch
 from permissions.operations import offered
 
-pytestmark = pytest.mark.rotates(4, "details of stacks, beyond the main path")
+pytestmark = pytest.mark.rotates("details of stacks, beyond the main path")
 
 
 @pytest.fixture(scope="module")

@@ -16,9 +16,10 @@ from harness.mysql import MysqlDatabase
 from harness.poll import until
 from harness.restores import restore, wait_restorable
 from harness.stock import StockServer, login, program
+from judge.follower_watch import FollowerWatch
 
 pytestmark = [
-    pytest.mark.rotates(1, "plays further failovers"),
+    pytest.mark.rotates("plays further failovers"),
     pytest.mark.takes_turns("engine"),
 ]
 
@@ -278,16 +279,20 @@ def test_a_replica_goes_on_after_its_relay_log_was_rotated(region, rds, orders):
 
 
 def test_memory_tables_keep_no_follower_or_restore_from_working(region, rds, orders):
-    def rebuilds():
-        return region.log_tail(10_000).count("cannot be resynchronized")
+    def rebuilds(name):
+        return [event for event in rds.events(name) if "A copy is rebuilt" in event]
 
-    # The log also has the rebuilds that other tests caused.
-    before = rebuilds()
+    # Other tests cause rebuilds too.
+    faults.wait_in_sync(region, NAME, WITHIN_S)
+    before = {name: rebuilds(name) for name in (NAME, "replica")}
+    watch = FollowerWatch(region)
+    watch.add(rds.describe(NAME))
     hit = "insert into online values (1, 1) on duplicate key update hits = hits + 1"
     orders.ask("create table online (id int primary key, hits int) engine = memory")
     orders.ask("create table durable (id int primary key)")
     orders.ask(hit)
     replica = MysqlDatabase(region, rds.replica("replica", NAME))
+    watch.add(rds.describe("replica"))
     assert replica.one("select count(*) from online") == 0
     rds.wait_event(NAME, "has the engine MEMORY")
     # Each failover restarts a server, which then lacks the rows.
@@ -299,7 +304,9 @@ def test_memory_tables_keep_no_follower_or_restore_from_working(region, rds, ord
         fail_over(region, rds, orders)
     assert orders.one("select count(*) from online") == 0
     assert restore(rds, orders, "copy").one("select count(*) from durable") == 2
-    assert rebuilds() == before
+    faults.wait_in_sync(region, NAME, WITHIN_S)
+    watch.check()
+    assert {name: rebuilds(name) for name in before} == before
     orders.ask("drop table online")
     for name in ("replica", "copy"):
         rds.delete(name)

@@ -12,7 +12,7 @@ from harness.mysql import MysqlDatabase
 from harness.poll import holds, until
 
 pytestmark = [
-    pytest.mark.rotates(4, "needs much data or load"),
+    pytest.mark.rotates("needs much data or load"),
     pytest.mark.takes_turns("engine"),
 ]
 

@@ -18,7 +18,7 @@ from harness.sealing import files_with
 
 pytestmark = [
     pytest.mark.always("stored data opens", only="format-1-today"),
-    pytest.mark.rotates(1, "opens the same data a year later"),
+    pytest.mark.rotates("opens the same data a year later"),
 ]
 
 STORED = sorted((Path(__file__).parent / "stored").glob("format-*.tar.zst"))

@@ -14,7 +14,7 @@ from harness.mysql import MysqlDatabase
 
 pytestmark = [
     pytest.mark.always("stored data opens", only="instances-1-today"),
-    pytest.mark.rotates(3, "opens the same data a year later"),
+    pytest.mark.rotates("opens the same data a year later"),
 ]
 
 STORED = sorted((Path(__file__).parent / "stored").glob("instances-*.tar.zst"))

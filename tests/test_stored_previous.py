@@ -4,17 +4,19 @@ import os
 
 import pytest
 
+from harness import global_clusters as world
 from harness.access import User, allow, denied
 from harness.aurora import Clusters
 from harness.aws import client
 from harness.disasters import wait_archived, with_own_archive
 from harness.dynamodb import dynamodb, make_table
+from harness.global_tables import EU, US
 from harness.kms import new_key, sse
 from harness.mysql import MysqlClusters
 from harness.region import BINARY, previous_release
 
 pytestmark = [
-    pytest.mark.rotates(2, "needs the last release built"),
+    pytest.mark.rotates("needs the last release built"),
     pytest.mark.needs("previous"),
 ]
 
@@ -84,3 +86,25 @@ def test_keys_secrets_users_and_sessions_go_on_working(older):
     for reader in readers:
         assert reader.get_item(TableName="orders", Key=item, ConsistentRead=True)["Item"] == item
         denied(reader.put_item, TableName="orders", Item=item)
+
+
+@pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="needs /dev/fuse")
+@pytest.mark.timeout(600)
+def test_a_global_cluster_follows_and_switches_over(make_region):
+    older = make_region(names=(US, EU))
+    older.binary = previous_release()
+    older.start()
+    us, eu = Clusters(older, US), Clusters(older, EU)
+    world.create(us, eu)
+    us.database("shop").ask("create table kept as select 1 id")
+
+    upgrade(older)
+
+    us.wait_running("shop")
+    world.wait_connected(us, eu)
+    us.database("shop").ask("insert into kept values (2)")
+    world.ask_switchover(us, eu)
+    world.wait_primary(eu, seen_by=us)
+    eu.database("shop").serves(world.WITHIN_S)
+    eu.database("shop").ask("insert into kept values (3)")
+    us.database("shop").wait(ROWS, 3, world.WITHIN_S)

@@ -18,12 +18,14 @@ from harness.streams import StreamReader
 
 pytestmark = [
     pytest.mark.always("stored data opens", only="today"),
-    pytest.mark.rotates(3, "opens the same data a year later"),
+    pytest.mark.rotates("opens the same data a year later"),
 ]
 
 CENTURY_MS = 100 * 365 * 86_400_000
 
 
+# The other fixtures open only with the engines of Debian 12.
+@pytest.mark.smoke("stored data opens", only="today")
 def test_streams_and_backups_are_there_and_old_ones_go(open_stored):
     region = open_stored(Path(__file__).parent / "stored/tables-2.tar.zst", names=[US, EU], dynamodb_stream_retention_ms=CENTURY_MS)
     archive = region.data / "archive/dynamodb"

@@ -34,7 +34,7 @@ WITHIN_S = 90
 
 pytestmark = [
     pytest.mark.timeout(480),
-    pytest.mark.rotates(4, "loses and recovers whole regions"),
+    pytest.mark.rotates("loses and recovers whole regions"),
 ]
 
 

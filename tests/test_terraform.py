@@ -5,7 +5,7 @@ from harness.database import Database
 from harness.poll import until
 from harness.terraform import terraform_in
 
-pytestmark = pytest.mark.rotates(3, "Terraform's provider waits for minutes")
+pytestmark = pytest.mark.rotates("Terraform's provider waits for minutes")
 
 # The provider first looks at an instance 60 s after it asked for it, and wants to see it three times, 10 s apart.
 APPLY_S = 420

@@ -17,7 +17,7 @@ from harness import faults
 from harness.namespaces import Hosts
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
 
 @pytest.fixture(scope="module")

@@ -21,7 +21,7 @@ FAILED = "could not be restored for a test"
 pytestmark = [
     pytest.mark.flaky(reruns=0),
     pytest.mark.timeout(600),
-    pytest.mark.rotates(3, "waits for backups and restores"),
+    pytest.mark.rotates("waits for backups and restores"),
     pytest.mark.takes_turns("engine"),
 ]
 

@@ -10,7 +10,7 @@ from harness.multi_host import ZONES, MultiHost
 from harness.region import BINARY, previous_release
 from harness.soak_load import Load
 
-pytestmark = pytest.mark.rotates(2, "needs the last release built")
+pytestmark = pytest.mark.rotates("needs the last release built")
 
 WHOLE_S = 240
 needs_previous = pytest.mark.needs("previous")

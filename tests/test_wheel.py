@@ -16,7 +16,7 @@ from harness.packages import make_wheel, run, version
 from harness.poll import until
 from harness.region import ROOT
 
-pytestmark = [pytest.mark.rotates(3, "builds and installs a package"), pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.rotates("builds and installs a package"), pytest.mark.timeout(400)]
 
 EXAMPLE = (ROOT / "examples/testing/test_with_wheel.py").read_text()
 HIDE_ENGINES = """

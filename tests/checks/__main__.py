@@ -1,4 +1,4 @@
-"""The command behind `make test`, `make share`, `make test-all` and `make costs`."""
+"""The command behind `make test`, `make check`, `make share`, `make test-all` and `make costs`."""
 
 import argparse
 import math
@@ -9,105 +9,114 @@ import sys
 import time
 from pathlib import Path
 
-from . import costs, jobs, plan, report, results, subjects, tiers
+from . import changes, costs, history, jobs, plan, report, rotation, subjects, tiers
+from .plan import Plan
 
 TESTS = Path(__file__).resolve().parents[1]
 COSTS = TESTS / "costs.tsv"
-# Tests that have started get this long after the last start.
-OVERTIME_S = 12 * 60
 TIMEOUT_STATUS = 124
 
 
-def changed_paths(base: str) -> list[str]:
-    diff = subprocess.run(["git", "diff", "--name-only", base, "--"], capture_output=True, text=True, check=False)
-    if diff.returncode != 0:
-        print(f"no test counts as affected, as git cannot compare with {base}: {diff.stderr.strip()}")
-    return diff.stdout.splitlines()
+def build(targets: list[str], until: float) -> set[str]:
+    """Makes what the tests need, as they reach no network. Returns the targets that were made in time."""
+    made = set()
+    for target in targets:
+        left_s = max(until - time.time(), 1)
+        limit = ["timeout", str(left_s)] if math.isfinite(left_s) else []
+        stage = subprocess.run([*limit, "scripts/stages", target], check=False)
+        if stage.returncode == TIMEOUT_STATUS:
+            print(f"STOPPED {target}: the time was over", flush=True)
+        else:
+            stage.check_returncode()
+            made.add(target)
+    return made
 
 
-def prepare(cases: list[tiers.Case], last_start: float) -> None:
-    """Builds what the cases need: tests reach no network."""
-    for target in sorted({target for case in cases for target in case.needs}):
-        left_s = last_start - time.time()
-        if left_s > 0:
-            limit = ["timeout", str(left_s)] if math.isfinite(left_s) else []
-            built = subprocess.run([*limit, "scripts/stage", target], check=False)
-            if built.returncode != TIMEOUT_STATUS:
-                built.check_returncode()
-
-
-def run(considered: list[tiers.Case], batches: list[plan.Batch], log: Path, last_start: float) -> bool:
-    chosen = [case for batch in batches for case in batch]
-    prepare(chosen, last_start)
+def run(chosen: Plan, estimates: costs.Estimates, log: Path, until: float) -> list[jobs.JobReport]:
+    made = build(chosen.builds, until)
     queue = [
-        jobs.Job(TESTS / batch[0].file, tuple(f"--case={case.name}" for case in batch), batch[0].alone)
-        for batch in batches
+        jobs.Job(
+            file=TESTS / batch[0].file,
+            arguments=tuple(f"--case={case.name}" for case in batch),
+            alone=batch[0].alone,
+            wall_s=plan.wall_s(batch, estimates),
+        )
+        for batch in chosen.batches
+        if plan.needs_of(batch) <= made
     ]
-    finished = []
-    for job in jobs.run(queue, jobs.Deadlines(last_start, last_start + OVERTIME_S)):
-        finished.append(job)
-        results.append(log, job.results)
-        if job.failed or "\nRERUN " in job.output:
-            print(job.output)
-        wall_s = sum(result.wall_s for result in job.results)
-        verdict = "FAILED" if job.failed else "ok"
-        print(f"[{len(finished)}/{len(queue)}] {job.job.file.name}: {verdict} after {wall_s:.0f} s", flush=True)
-    print(*report.closing_lines(considered, chosen, finished), sep="\n")
-    return not any(job.failed for job in finished)
+    reports = []
+    for ended in jobs.run(queue, until):
+        reports.append(ended)
+        history.append(log, ended.results)
+        if ended.failed or "\nRERUN " in ended.output:
+            print(ended.output)
+        wall_s = sum(result.wall_s for result in ended.results)
+        verdict = "FAILED" if ended.failed else "stopped" if ended.stopped else "ok"
+        print(f"[{len(reports)}/{len(queue)}] {ended.job.file.name}: {verdict} after {wall_s:.0f} s", flush=True)
+    return reports
 
 
-def describe(title: str, batches: list[plan.Batch], known: costs.Costs) -> None:
-    cases = [case for batch in batches for case in batch]
-    unmeasured = sum((case.file, case.name) not in known for case in cases)
-    minutes = plan.estimate_s(cases, known) / 60
-    print(f"{title}: {len(cases)} tests, about {minutes:.0f} minutes; {unmeasured} have no recorded pass", flush=True)
+def close_with(lines: list[str]) -> None:
+    print(*lines, sep="\n")
+    if summary := os.environ.get("QUORATE_SUMMARY"):
+        with Path(summary).open("a") as file:
+            print(*lines, sep="\n", file=file)
+
+
+def arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="checks", description=__doc__)
+    parser.add_argument("command", choices=["smoke", "always", "share", "all", "costs"])
+    parser.add_argument("--until", type=float, default=math.inf, help="of `share`: the Unix time at which it ends")
+    parser.add_argument("--base", help="of `share`: the revision since which changes count")
+    parser.add_argument("--part", type=int, help="of `all`")
+    parser.add_argument("--list", action="store_true", help="name the tests, and run none")
+    return parser.parse_args()
 
 
 def main() -> bool:
-    parser = argparse.ArgumentParser(prog="checks", description=__doc__)
-    parser.add_argument("command", choices=["always", "share", "all", "costs"])
-    parser.add_argument("--landing", type=int, help="of `share`, in place of the number in tests/landing")
-    parser.add_argument("--part", type=int, help="of `all`")
-    parser.add_argument("--last-start", type=float, default=math.inf, help="the Unix time after which no test starts")
-    parser.add_argument("--list", action="store_true", help="name the tests, and run none")
-    options = parser.parse_args()
-    log = Path(os.environ["QUORATE_RESULTS"])
-    cases = tiers.collect(TESTS)
+    options = arguments()
+    log = Path(os.environ["QUORATE_HISTORY"])
+    # The other files import packages that the environment of `make test` lacks.
+    cases = tiers.collect(tiers.smoke_files(TESTS) if options.command == "smoke" else [TESTS])
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    known = costs.read(COSTS)
-    number, base = (TESTS / "landing").read_text().split()
-    landing = options.landing or int(number)
-    always = [case for case in cases if case.always]
+    recorded, past = costs.read(COSTS), history.read(log)
+    estimates = costs.estimates(recorded, past)
 
     match options.command:
         case "costs":
-            known = costs.updated(known, results.read(log), cases)
-            costs.write(COSTS, known)
-            describe("make test", [always], known)
-            for coming in range(landing, landing + tiers.SHARES):
-                describe(f"share {plan.share_number(coming)}", plan.share(cases, known, coming, set()), known)
-            describe("all", [cases], known)
+            costs.write(COSTS, costs.updated(recorded, past, cases))
             return True
+        case "smoke":
+            chosen = plan.all_of([case for case in cases if case.smoke], estimates)
         case "always":
-            title = "make test"
-            batches = plan.batches(always, known)
+            chosen = plan.all_of([case for case in cases if case.always and not case.smoke], estimates)
         case "share":
-            title = f"landing {landing}, share {plan.share_number(landing)}"
-            affected = subjects.affected({case.file for case in cases}, changed_paths(base))
-            batches = plan.share(cases, known, landing, affected)
-            cases = [case for case in cases if not case.always]
+            changed = subjects.affected({case.file for case in cases}, changes.paths(options.base))
+            due = rotation.by_urgency(cases, past, seed=changes.commit())
+            chosen = rotation.choose(due, changed, estimates, options.until - time.time())
+        case _ if options.part is None:
+            chosen = plan.all_of(cases, estimates)
         case _:
-            parts = plan.parts(cases, known)
-            if options.part is not None and not 1 <= options.part <= len(parts):
-                parser.error(f"the parts are 1 to {len(parts)}")
-            title = f"part {options.part} of {len(parts)}" if options.part else f"all {len(parts)} parts"
-            batches = plan.batches(parts[options.part - 1] if options.part else cases, known)
+            # By the recorded costs alone, or running one part would move the bounds of the next.
+            parts = plan.parts(cases, costs.Estimates(recorded, {}))
+            if not 1 <= options.part <= len(parts):
+                sys.exit(f"the parts are 1 to {len(parts)}")
+            print(f"part {options.part} of {len(parts)}")
+            chosen = plan.all_of(parts[options.part - 1], estimates)
 
-    describe(title, batches, known)
     if options.list:
-        print(*(f"{case.file}::{case.name}" for batch in batches for case in batch), sep="\n")
+        print(*(f"{case.file}::{case.name}" for case in chosen.cases), sep="\n")
         return True
-    return run(cases, batches, log, options.last_start)
+    if options.command == "share":
+        print(f"as many tests as fit into {max(options.until - time.time(), 0) / 60:.0f} minutes", flush=True)
+    else:
+        print(f"{len(chosen.cases)} tests, about {plan.load_s(chosen.cases, estimates) / 60:.0f} minutes", flush=True)
+    reports = run(chosen, estimates, log, options.until)
+    history.compact(log)
+    close_with(report.outcome_lines(reports))
+    if options.command == "share":
+        close_with([report.rotation_line(cases, reports, history.read(log), time.time())])
+    return not any(ended.failed for ended in reports)
 
 
 if __name__ == "__main__":

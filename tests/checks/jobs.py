@@ -1,7 +1,9 @@
 """Runs test files side by side, each in a pytest process of its own."""
 
+import functools
 import math
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -10,7 +12,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from . import cgroup, results
+from . import cgroup, history
 
 POLL_S = 0.2
 # Many tests wait rather than compute. One more job starts when the CPUs were idle for this part of a window.
@@ -19,6 +21,8 @@ IDLE_MIN = 0.3
 IDLE_WINDOW_S = 5
 JOBS_PER_CPU_MAX = 2
 STOP_WITHIN_S = 30
+# A job takes longer or shorter with the jobs beside it.
+ESTIMATE_MARGIN = 1.2
 # Only a fixture that ran out of time gets a second try (`SlowSetup` in conftest.py).
 RERUNS = ["--reruns=1", "--only-rerun=^SlowSetup", "--max-suite-reruns=1", "--rerun-show-tracebacks"]
 
@@ -29,35 +33,31 @@ class Job:
     arguments: tuple[str, ...] = ()
     # No other job runs beside it.
     alone: bool = False
+    # An estimate.
+    wall_s: float = 0
 
 
 @dataclass(frozen=True)
-class Deadlines:
-    """Unix times."""
-
-    last_start: float = math.inf
-    stop: float = math.inf
-
-
-@dataclass(frozen=True)
-class Finished:
+class JobReport:
     job: Job
-    results: list[results.Result]
+    results: list[history.Result]
     output: str
     failed: bool
+    # The time was over before it ended.
+    stopped: bool
 
 
 class Process:
     """A running job."""
 
-    def __init__(self, job: Job, deadlines: Deadlines) -> None:
+    def __init__(self, job: Job) -> None:
         self.job = job
         self.scratch = tempfile.TemporaryDirectory(prefix="job")
         self.folder = Path(self.scratch.name)
         self.group = cgroup.create(f"quorate-{self.folder.name}")
         command = [sys.executable, "-m", "pytest", str(job.file), *job.arguments, *RERUNS]
         command += ["-p", "checks.recorder", "-p", "no:cacheprovider"]
-        command += [f"--results={self.folder / 'results'}", f"--last-start={deadlines.last_start}"]
+        command += [f"--results={self.folder / 'results'}"]
         if self.group:
             enter = ["sh", "-ec", 'echo $$ >"$0/cgroup.procs"; exec "$@"', str(self.group)]
             command = [*enter, *command, f"--cgroup={self.group}"]
@@ -73,7 +73,7 @@ class Process:
                 stderr=subprocess.STDOUT,
             )
 
-    def finish(self) -> Finished:
+    def finish(self) -> JobReport:
         """Stops the job if it still runs. The test that this interrupts has no result."""
         status = self.process.poll()
         self.process.terminate()
@@ -85,18 +85,22 @@ class Process:
         if self.group:
             cgroup.remove(self.group)
         with self.scratch:
-            found = results.read(self.folder / "results")
+            found = list(history.read(self.folder / "results").values())
             failed = bool(status) or any(result.outcome == "failed" for result in found)
-            return Finished(self.job, found, (self.folder / "output").read_text(errors="replace"), failed)
+            output = (self.folder / "output").read_text(errors="replace")
+            return JobReport(self.job, found, output, failed, stopped=status is None)
 
 
+@functools.cache
 def can_isolate() -> bool:
     """Concurrent jobs need namespaces of their own.
 
     Regions take ports a while after they have found them free. And a container that one job starts would copy
-    another job's mounts, and keep its disks busy.
+    another job's mounts, and keep its disks busy. Root in a container may be refused them.
     """
-    return os.geteuid() == 0
+    if os.geteuid() != 0 or not shutil.which("ip"):
+        return False
+    return subprocess.run(["unshare", "--net", "--mount", "true"], capture_output=True, check=False).returncode == 0
 
 
 class IdleMeter:
@@ -126,20 +130,19 @@ def may_start(job: Job, running: list[Job], cpus: int, is_idle: bool) -> bool:
     return len(running) < cpus or (is_idle and len(running) < cpus * JOBS_PER_CPU_MAX)
 
 
-def run(jobs: list[Job], deadlines: Deadlines) -> Iterator[Finished]:
-    """Starts the jobs in order, and yields each as it ends."""
+def run(jobs: list[Job], until: float = math.inf) -> Iterator[JobReport]:
+    """Starts in order the jobs that should end before the Unix time `until`, and yields each as it ends."""
     waiting = list(jobs)
     running: list[Process] = []
     meter = IdleMeter()
     cpus = len(os.sched_getaffinity(0)) if can_isolate() else 0
     try:
         while waiting or running:
-            if time.time() > deadlines.last_start:
-                waiting.clear()
+            waiting = [job for job in waiting if time.time() + job.wall_s * ESTIMATE_MARGIN <= until]
             if waiting and may_start(waiting[0], [process.job for process in running], cpus, meter.was_idle()):
-                running.append(Process(waiting.pop(0), deadlines))
+                running.append(Process(waiting.pop(0)))
             for process in list(running):
-                if process.process.poll() is not None or time.time() > deadlines.stop:
+                if process.process.poll() is not None or time.time() > until:
                     running.remove(process)
                     yield process.finish()
             time.sleep(POLL_S)

@@ -1,14 +1,12 @@
-"""The pytest plugin of a job: it runs the chosen tests, logs their results, and starts none after the deadline."""
+"""The pytest plugin of a job: it runs the chosen tests, and logs their results."""
 
-import datetime
-import math
 import time
 from collections.abc import Generator
 from pathlib import Path
 
 import pytest
 
-from . import cgroup, results
+from . import cgroup, history
 from .tiers import short_name
 
 _outcomes: set[str] = set()
@@ -18,7 +16,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--case", action="append", help="the short name of a test to run; all run without one")
     parser.addoption("--results", type=Path, help="the log of results")
     parser.addoption("--cgroup", type=Path, help="the cgroup that this process runs in")
-    parser.addoption("--last-start", type=float, default=math.inf, help="the Unix time after which no test starts")
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -36,21 +33,17 @@ def pytest_runtest_logreport(report: pytest.TestReport) -> None:
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
     """A shared fixture counts for the first test that needs it."""
     options = item.config.option
-    if time.time() > options.last_start:
-        # Unlike an exit, a skip lets shared fixtures end in order.
-        item.add_marker(pytest.mark.skip("out of time"))
-        return (yield)
     _outcomes.clear()
     began = time.monotonic()
     cpu_before_s = cgroup.cpu_s(options.cgroup)
     handled = yield
-    result = results.Result(
+    result = history.Result(
         group=item.path.name,
         name=short_name(item),
         wall_s=round(time.monotonic() - began, 1),
         cpu_s=round(cgroup.cpu_s(options.cgroup) - cpu_before_s, 1),
-        date=datetime.date.today().isoformat(),
+        ended=int(time.time()),
         outcome=next(outcome for outcome in ("failed", "skipped", "passed") if outcome in _outcomes),
     )
-    results.append(options.results, [result])
+    history.append(options.results, [result])
     return handled

@@ -42,6 +42,7 @@ WORDS = {
     "secrets": ("access_steps", "small_services"),
     "rds": ("instances", "members", "multi_az", "parameters", "point_in_time", "read_replicas", "snapshots"),
     "recovery": ("disaster",),
+    "scripts": ("test_checks", "test_install", "test_release.py"),
     "sdk": ("event_sources", "stacks"),
     "tagging": ("stacks",),
     "templates": ("stacks",),

@@ -9,7 +9,9 @@ from pathlib import Path
 
 import pytest
 
-SHARES = 4
+from .history import Key
+
+TIERS = ("smoke", "always", "rotates")
 # A test with more engines than this runs several of them in each turn.
 TURNS_MAX = 4
 VARIANT_CHARS_MAX = 40
@@ -21,14 +23,19 @@ class Case:
 
     file: str
     name: str
+    smoke: bool = False
     always: bool = False
-    share: int | None = None
-    # It runs in every `turns`-th cycle of the shares, from cycle `turn` on.
+    rotates: bool = False
+    # It runs in every `turns`-th turn of its file, from `turn` on.
     turn: int = 0
     turns: int = 1
     alone: bool = False
     # Targets of the Makefile.
     needs: tuple[str, ...] = ()
+
+    @property
+    def key(self) -> Key:
+        return self.file, self.name
 
 
 def short_name(item: pytest.Item) -> str:
@@ -39,22 +46,22 @@ def short_name(item: pytest.Item) -> str:
     return f"{function}[{hashlib.sha256(variant.encode()).hexdigest()[:8]}]"
 
 
-def is_always(item: pytest.Function) -> bool:
-    match item.get_closest_marker("always"):
+def is_in(tier: str, item: pytest.Function) -> bool:
+    match item.get_closest_marker(tier):
         case None:
             return False
         case pytest.Mark(args=[str(reason)], kwargs=options) if reason and options.keys() <= {"only"}:
             return "only" not in options or item.callspec.id == options["only"]
-    raise pytest.UsageError(f'{item.nodeid}: write always("REASON") or always("REASON", only="ID")')
+    raise pytest.UsageError(f'{item.nodeid}: write {tier}("REASON") or {tier}("REASON", only="ID")')
 
 
-def share_of(item: pytest.Function) -> int | None:
-    match item.get_closest_marker("rotates"):
-        case None if is_always(item):
-            return None
-        case pytest.Mark(args=[int(share), str(reason)]) if reason and 1 <= share <= SHARES:
-            return share
-    raise pytest.UsageError(f'{item.nodeid} needs a tier: always("REASON"), or rotates(1 to {SHARES}, "REASON")')
+def check_tiers(variants: list[pytest.Function]) -> None:
+    for tier in TIERS:
+        if variants[0].get_closest_marker(tier) and not any(is_in(tier, item) for item in variants):
+            raise pytest.UsageError(f"{variants[0].nodeid}: `only` names none of the test's ids")
+    for item in variants:
+        if not any(is_in(tier, item) for tier in TIERS):
+            raise pytest.UsageError(f"{item.nodeid} needs a tier: one of the marks {', '.join(TIERS)}")
 
 
 def engine_of(item: pytest.Function) -> list[object]:
@@ -66,9 +73,7 @@ def engine_of(item: pytest.Function) -> list[object]:
 
 def cases_of(variants: list[pytest.Function]) -> list[Case]:
     """The cases of one test function."""
-    first = variants[0]
-    if first.get_closest_marker("always") and not any(map(is_always, variants)):
-        raise pytest.UsageError(f"{first.nodeid}: `only` names none of the test's ids")
+    check_tiers(variants)
     engines: list[list[object]] = []
     for engine in map(engine_of, variants):
         if engine not in engines:
@@ -78,8 +83,9 @@ def cases_of(variants: list[pytest.Function]) -> list[Case]:
         Case(
             file=item.path.name,
             name=short_name(item),
-            always=is_always(item),
-            share=share_of(item),
+            smoke=is_in("smoke", item),
+            always=is_in("always", item),
+            rotates=is_in("rotates", item),
             turn=engines.index(engine_of(item)) % turns,
             turns=turns,
             alone=item.get_closest_marker("alone") is not None,
@@ -102,11 +108,16 @@ class Collector:
         self.cases = [case for variants in functions.values() for case in cases_of(variants)]
 
 
-def collect(folder: Path) -> list[Case]:
-    """All tests in a folder. Exits if one has no tier."""
+def smoke_files(folder: Path) -> list[Path]:
+    return [file for file in sorted(folder.glob("test_*.py")) if "pytest.mark.smoke(" in file.read_text()]
+
+
+def collect(paths: list[Path]) -> list[Case]:
+    """All tests in these files and folders. Exits if one has no tier."""
     collector = Collector()
     with contextlib.redirect_stdout(io.StringIO()) as output:
-        status = pytest.main([str(folder), "--collect-only", "-qq", "-p", "no:cacheprovider"], plugins=[collector])
+        arguments = [*map(str, paths), "--collect-only", "-qq", "-p", "no:cacheprovider"]
+        status = pytest.main(arguments, plugins=[collector])
     if status != pytest.ExitCode.OK:
         raise SystemExit(f"{output.getvalue()}cannot collect the tests")
     return collector.cases

@@ -1,5 +1,6 @@
 """Regions whose archive outlives their data folder, and the disasters that befall them."""
 
+import os
 import shutil
 import time
 
@@ -60,3 +61,7 @@ def flip(path, at):
         (byte,) = file.read(1)
         file.seek(at)
         file.write(bytes([byte ^ 1]))
+
+
+# Each takes a file and an offset in it.
+HARMS = {"flip": flip, "cut": os.truncate, "remove": lambda path, _: path.unlink()}

@@ -26,7 +26,7 @@ def metrics_in_use():
 
 
 def promtool(*words, stdin="", expect=0):
-    assert shutil.which("promtool"), "promtool is missing: run `scripts/install test`"
+    assert shutil.which("promtool"), "promtool is missing: run `make promtool`"
     result = subprocess.run(["promtool", *words], input=stdin, capture_output=True, text=True, timeout=60, check=False)
     assert result.returncode == expect, result.stdout + result.stderr
     return result.stdout + result.stderr

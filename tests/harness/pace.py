@@ -1,7 +1,7 @@
 """The pace of background writers.
 
 At full pace they take both processors of a small machine, which slows every restore and upgrade beside them.
-So under `make test` and `make share` they slow down while the test neither waits for them nor breaks a zone.
+So under `make test`, `check` and `share` they slow down while the test neither waits for them nor breaks a zone.
 """
 
 import os

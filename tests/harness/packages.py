@@ -61,6 +61,6 @@ def make_wheel(folder):
 def fresh_debian():
     """The root that `scripts/debian-root` has made. Tests change only copies of it."""
     root = ROOTS.with_name("debian-root")
-    assert root.is_dir(), f"there is no root at {root}: run `make roots`"
+    assert root.is_dir(), f"there is no root at {root}: run `make machines containers`"
     # The copy of a link would lead to the root itself.
     return root.resolve()

@@ -13,6 +13,8 @@ import tempfile
 import time
 from pathlib import Path
 
+import zstandard
+
 from . import pace, ports, processes
 from .poll import until
 
@@ -88,9 +90,9 @@ class Region:
 
     def unpack(self, archive):
         """Begins with a data folder that an earlier version stored."""
-        unpacked = subprocess.Popen(["zstd", "-dcq", "--long=30", archive], stdout=subprocess.PIPE)
-        subprocess.run(["tar", "x", "-C", self.folder], stdin=unpacked.stdout, check=True)
-        assert unpacked.wait() == 0
+        with open(archive, "rb") as packed, subprocess.Popen(["tar", "x", "-C", self.folder], stdin=subprocess.PIPE) as tar:
+            zstandard.ZstdDecompressor(max_window_size=1 << 30).copy_stream(packed, tar.stdin)
+        assert tar.returncode == 0
 
     # The life of `quorate up`.
 

@@ -30,7 +30,13 @@ for module in {modules}; do /busybox insmod /$module.ko; done
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/run
 exec /busybox switch_root /host /bin/sh -c {script}
 """
-_QEMU = """qemu-system-x86_64 -accel tcg -smp 2 -m 4G -nodefaults -nic none -display none -serial stdio -no-reboot
+_LIBRARIES = _KERNEL / "usr/lib/x86_64-linux-gnu"
+# QEMU is only unpacked, and runs with the libraries and firmware beside it.
+_QEMU = [
+    *("env", f"QEMU_MODULE_DIR={_LIBRARIES}/qemu", _LIBRARIES / "ld-linux-x86-64.so.2", "--library-path", _LIBRARIES),
+    *(_KERNEL / "usr/bin/qemu-system-x86_64", "-L", _KERNEL / "usr/share/qemu", "-L", _KERNEL / "usr/share/seabios"),
+]
+_MACHINE = """-accel tcg -smp 2 -m 4G -nodefaults -nic none -display none -serial stdio -no-reboot
     -virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap"""
 
 
@@ -46,7 +52,8 @@ def run_in_guest(command, folder, within):
     console = folder / "console"
     try:
         with console.open("wb") as output:
-            subprocess.run([*_QEMU.split(), *boot], stdin=subprocess.DEVNULL, stdout=output, timeout=within, check=True)
+            qemu = [*_QEMU, *_MACHINE.split(), *boot]
+            subprocess.run(qemu, stdin=subprocess.DEVNULL, stdout=output, timeout=within, check=True)
     finally:
         printed = console.read_text(errors="replace")
         print(printed)

@@ -365,6 +365,7 @@ fn run(seed: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn after_any_crash_the_files_are_those_of_some_point_in_time_since_the_last_sync() {
     match std::env::var("QUORATE_VOLUME_FS_SEED") {
         Ok(seed) => run(seed.parse().unwrap()),

@@ -270,6 +270,7 @@ fn check(engine: &Engine) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn it_recovers_from_crashes_without_a_second_copy_of_pages() {
     if can_mount() {
         installed().into_iter().for_each(crash_under_load);
@@ -323,6 +324,7 @@ fn crash_under_load(program: Program) {
 
 /// A commit fsyncs only the binlog. InnoDB's redo log was written earlier, so on an ordered volume it survives too.
 #[test]
+#[ignore = "slow"]
 fn a_commit_survives_a_crash_right_after_it() {
     if can_mount() {
         installed().into_iter().for_each(crash_after_commits);

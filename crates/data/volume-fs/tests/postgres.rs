@@ -92,6 +92,7 @@ fn crashes(page_bytes: usize, settings: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn it_recovers_from_crashes_without_full_page_writes() {
     if can_mount() && is_installed() {
         crashes(8192, &["full_page_writes=off", "checkpoint_timeout=30s"]);
@@ -99,6 +100,7 @@ fn it_recovers_from_crashes_without_full_page_writes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn it_recovers_from_crashes_on_larger_pages() {
     if can_mount() && is_installed() {
         crashes(

@@ -78,6 +78,7 @@ fn each_flaw_is_caught() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn regions_that_are_not_upgraded_yet_cost_records_of_streams_and_nothing_else() {
     let reports =
         (1..=20).map(|seed| (seed, run(seed, Mode::Strong, Some(Flaw::WritesUnnumbered))));

@@ -250,11 +250,13 @@ fn flushes_that_keep_nothing_are_caught() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lease_longer_than_its_promises_is_caught() {
     caught("clocks_apart", &["TwoLeases"]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn reads_without_a_permit_are_caught() {
     caught("reads_without_permit", &["NotLinearizable"]);
 }
@@ -268,6 +270,7 @@ fn a_machine_that_leaves_a_command_out_is_caught() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_leader_that_commits_before_its_own_sync_is_caught() {
     caught(
         "commits_early",

@@ -58,6 +58,7 @@ fn every_promise_is_kept_in_every_seed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn promises_are_kept_by_engines_whose_first_commits_do_not_wait() {
     let late = Rules {
         waits_late: true,
@@ -80,6 +81,7 @@ fn promises_are_kept_by_engines_whose_first_commits_do_not_wait() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn promises_are_kept_by_clusters_with_two_standbys() {
     let cluster = Rules {
         two_standbys: true,
@@ -98,6 +100,7 @@ fn promises_are_kept_by_clusters_with_two_standbys() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn promises_are_kept_with_an_older_disk_and_a_half_dead_host() {
     let faulty = Rules {
         host_faults: true,

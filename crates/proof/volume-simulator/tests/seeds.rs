@@ -157,6 +157,7 @@ fn pages_without_what_was_complete_are_caught() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_page_read_above_its_group_s_tail_is_caught() {
     let rules = Rules {
         reads_above_tail: true,
@@ -181,6 +182,7 @@ fn a_copy_that_goes_before_its_successor_is_filled_is_caught() {
 /// If two copies of a protection group lose synced records, acknowledged writes can be lost. A recovery's quorum and a write quorum
 /// of four each may share only those two.
 #[test]
+#[ignore = "slow"]
 fn two_copies_that_lost_what_they_had_synced_are_too_many() {
     let rules = Rules {
         damages_two: true,
@@ -238,6 +240,7 @@ fn a_copy_does_not_look_for_what_became_void() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_writer_that_was_replaced_and_uses_later_groups_is_caught() {
     let rules = Rules {
         uses_groups_of_others: true,
@@ -247,6 +250,7 @@ fn a_writer_that_was_replaced_and_uses_later_groups_is_caught() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_view_of_what_was_cut_off_is_caught() {
     let rules = Rules {
         shows_overruled: true,

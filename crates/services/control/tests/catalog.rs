@@ -287,6 +287,7 @@ async fn the_catalog_outlives_its_leader_and_a_restart_of_all_voters() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_voter_that_lost_its_disk_does_not_vote_with_one_that_was_away() {
     let mut world = World::start().await;
     let kept = |text| Txn::new().insert(text, &note(text));
@@ -344,6 +345,7 @@ async fn a_new_group_waits_for_all_its_voters_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn without_a_quorum_nothing_is_committed_and_nothing_is_read() {
     let mut world = World::start().await;
     commit(&world.catalog(0), &Txn::new().insert("one", &note("kept")))

@@ -45,10 +45,9 @@ fn main() -> ExitCode {
             })),*]
         };
     }
-    let trials = trials!(
-        a_group_fails_over_hands_over_and_goes,
-        a_memcached_cluster_runs_and_restarts
-    );
+    let mut trials = trials!(a_memcached_cluster_runs_and_restarts);
+    let slow = trials!(a_group_fails_over_hands_over_and_goes);
+    trials.extend(slow.into_iter().map(|it| it.with_ignored_flag(true)));
     libtest_mimic::run(&arguments, trials).exit_code()
 }
 

@@ -100,6 +100,7 @@ fn replicas_are_the_same_however_effects_are_batched() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn after_a_crash_at_any_step_the_log_gives_the_same_rows() {
     let effects = effects();
     let home = Home::open();

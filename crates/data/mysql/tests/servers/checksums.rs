@@ -9,6 +9,7 @@ use crate::rotation::{different, in_an_hour, rotation};
 use crate::support::{said, writer};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn mariadb_shows_a_changed_row_in_a_whole_run_and_in_one_turn_of_a_rotation() {
     let bed = Bed::new();
     let (member, running) = writer(&bed).await;

@@ -12,6 +12,7 @@ use crate::bed::{Bed, READY};
 use crate::support::{hash, member, said, writer};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn the_master_user_has_what_it_may_have_and_parameters_change() {
     let bed = Bed::new();
     let (member, running) = writer(&bed).await;
@@ -84,6 +85,7 @@ async fn the_role_that_frees_storage_does_not_outlive_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn drivers_of_auroras_learn_who_writes() {
     let bed = Bed::new();
     let (member, running) = writer(&bed).await;
@@ -111,6 +113,7 @@ async fn drivers_of_auroras_learn_who_writes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_table_of_mysql_8_keeps_its_collation() {
     let bed = Bed::new();
     let (member, running) = writer(&bed).await;
@@ -129,6 +132,7 @@ async fn a_table_of_mysql_8_keeps_its_collation() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_copy_of_a_killed_writers_files_follows_it_where_they_end() {
     let bed = Bed::new();
     let (first, running) = writer(&bed).await;

@@ -126,6 +126,7 @@ fn send(server: &RunningMysql, signal: Signal) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_commit_waits_for_its_standby_until_nobody_shall() {
     let pair = pair().await;
     send(&pair.following, Signal::SIGSTOP);
@@ -192,6 +193,7 @@ async fn a_standby_that_lags_far_behind_holds_nobody_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_standby_that_was_killed_still_has_what_it_answered_for() {
     let pair = pair().await;
     pair.following.process().kill().await;

@@ -118,6 +118,7 @@ fn heard(output: &Output) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_cancelled_commit_is_acknowledged_when_the_standby_has_it() {
     let pair = Pair::new(Bed::new()).await;
     assert!(pair.primary.guards_commits());
@@ -199,6 +200,7 @@ async fn what_is_not_in_a_commit_is_cancelled_and_terminated_as_ever() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn no_cancel_of_a_storm_meets_a_commit() {
     const INSERTS: &str = "SELECT format('INSERT INTO t VALUES (%s)', i) \
                            FROM generate_series(1, 1500) i \\gexec\n";

@@ -110,6 +110,7 @@ async fn everything_dies_with_a_node_that_is_killed_and_a_new_node_starts_at_onc
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_stopped_node_cannot_leave_its_engine_serving_past_the_lease() {
     const LEASE: Duration = Duration::from_millis(1500);
     let bed = Bed::new();
@@ -160,6 +161,7 @@ async fn a_dead_postmaster_takes_its_busy_backends_along_and_can_be_started_agai
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn closing_the_pipe_or_letting_the_lease_lapse_kills_the_engine() {
     let bed = Bed::new();
     let member = made(&bed).await;
@@ -221,6 +223,7 @@ async fn a_late_renewal_thaws_the_engine_with_its_sessions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_start_that_outlasts_the_lease_is_not_blamed_on_the_engine() {
     let bed = Bed::new();
     let member = made(&bed).await;

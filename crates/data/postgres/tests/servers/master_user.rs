@@ -109,6 +109,7 @@ fn refused(member: &Member, ca: &Path, sql: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn what_rds_lets_its_master_user_do_goes_through_and_no_more() {
     let bed = Bed::new();
     let (member, _running) = bed.primary("m1").await;

@@ -70,6 +70,7 @@ async fn the_master_user_comes_in_with_scram_over_tls_and_is_no_superuser() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_server_reloads_stops_at_once_recovers_and_refuses_a_second_one() {
     let bed = Bed::new();
     let (member, running) = bed.primary("m1").await;

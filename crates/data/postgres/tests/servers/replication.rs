@@ -15,6 +15,7 @@ use crate::support::{Bed, Member, psql, stdout};
 const SHORT: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn commits_wait_for_the_standby_which_can_be_promoted_and_the_old_primary_rewound() {
     let bed = Bed::new();
     let ca = bed.ca();
@@ -145,6 +146,7 @@ async fn the_old_primary_rejoins(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_barrier_that_fails_leaves_commits_as_they_were() {
     let bed = Bed::new();
     let (first, primary) = bed.primary("m1").await;
@@ -222,6 +224,7 @@ async fn lag_when(follower: &RunningPostgres, fits: impl Fn(&FollowerLag) -> boo
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_lag_names_its_delay_and_leaves_out_the_idle_time_before_it() {
     let bed = Bed::new();
     let (first, primary) = bed.primary("m1").await;

@@ -161,6 +161,7 @@ async fn pages_of_several_groups_are_listed_with_a_zone_gone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_copy_and_the_changes_after_it_give_the_later_view() {
     let region = Region::start().await;
     let volume = Arc::new(region.open(1).await.unwrap());

@@ -366,6 +366,7 @@ async fn a_group_starts_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn idle_groups_say_nothing() {
     const GROUPS: u64 = 300;
     let world = World::start(3, HostConfig::default()).await;

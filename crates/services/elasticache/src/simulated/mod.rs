@@ -61,12 +61,13 @@ fn a_clusters_confirmed_writes_survive_in_every_seed() {
 fn a_groups_confirmed_writes_survive_in_every_seed() {
     let unelected = keeps_its_promises(|seed| group::Region::run(seed, group::Broken::Nothing));
     assert!(
-        number("SEED").is_some() || unelected > SEEDS,
+        number("SEED").is_some() || unelected > number("SEEDS").unwrap_or(SEEDS),
         "{unelected} changes without an election are no test"
     );
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rule_that_a_cluster_breaks_is_seen() {
     for broken in [cluster::Broken::StartsAtOnce, cluster::Broken::Forgets] {
         assert!(
@@ -77,6 +78,7 @@ fn a_rule_that_a_cluster_breaks_is_seen() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rule_that_a_group_breaks_is_seen() {
     for broken in [group::Broken::StartsAtOnce, group::Broken::PromotesAnybody] {
         assert!(

@@ -48,17 +48,20 @@ fn main() -> ExitCode {
             })),*]
         };
     }
-    let trials = trials!(
+    let mut trials = trials!(
         three_shards_form_and_elect,
         two_shards_are_taken_over_and_handed_over,
-        one_shard_forms_and_is_taken_over_with_tls,
         a_takeover_leaves_the_lost_primarys_epoch_behind,
+        a_replica_that_lacks_nothing_leads_where_no_sentinel_can_elect
+    );
+    let slow = trials!(
+        one_shard_forms_and_is_taken_over_with_tls,
         shards_come_and_go_under_writes,
         slots_go_on_moving_when_primaries_die,
         slots_that_nobody_has_come_to_who_is_to_have_them,
-        slots_that_came_back_are_moved_with_their_keys,
-        a_replica_that_lacks_nothing_leads_where_no_sentinel_can_elect
+        slots_that_came_back_are_moved_with_their_keys
     );
+    trials.extend(slow.into_iter().map(|it| it.with_ignored_flag(true)));
     libtest_mimic::run(&arguments, trials).exit_code()
 }
 
