@@ -191,6 +191,7 @@ async fn no_function_of_a_users_runs_with_a_superusers_permissions() {
 /// An extension's objects belong to its creator, and allow no privilege escalation. `pg_partman` has tables, and `pg_repack` a
 /// trigger that runs its arguments with its owner's privileges.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pg_partman, which `make check` installs"]
 async fn what_an_extension_brings_is_its_creators_and_lends_nobody_permissions() {
     let bed = Bed::new();
     let (member, _running) = bed.primary("m1").await;
