@@ -1,4 +1,4 @@
-//! Words that must not stand in the tree: notes of unfinished work, tests that nobody runs, comments without a subject, and
+//! Words that must not stand in the tree: notes of unfinished work, tests ignored without a reason, comments without a subject, and
 //! names for which the field has a word.
 
 use super::report::Report;
@@ -10,8 +10,8 @@ const WORDS: [&str; 3] = [
     concat!("FIX", "ME"),
     concat!("XX", "X"),
 ];
-/// The substrings that are forbidden anywhere in Rust files.
-const PARTS: [&str; 2] = [concat!("todo", "!("), concat!("#[ig", "nore")];
+/// The substrings that are forbidden anywhere in Rust files. An ignored test needs a reason; `make check` runs it all the same.
+const PARTS: [&str; 2] = [concat!("todo", "!("), concat!("#[ig", "nore]")];
 /// Names that Rust code must not declare, each with the usual ones. CONTRIBUTING.md has the whole table.
 const NAMES: [(&str, &str); 4] = [
     ("asked", "request, requested"),
@@ -95,12 +95,12 @@ mod tests {
     fn unfinished_work_is_found_by_whole_words() {
         let note = concat!("// TO", "DO: later\n");
         let unfinished = concat!("//! A.\nfn a() { todo", "!() }\n");
-        let unrun = concat!("//! B.\n#[ig", "nore = \"slow\"]\n");
+        let ignored = concat!("//! B.\n#[ig", "nore]\n#[ig", "nore = \"slow\"]\n");
         let template = concat!("mktemp /run/a.XX", "XXXX\n");
         let tree = Tree::of(&[
             ("a.py", note),
             ("b.rs", unfinished),
-            ("c.rs", unrun),
+            ("c.rs", ignored),
             ("d.sh", template),
             ("e.md", note),
             ("f.rs", "//! What it is.\n"),
