@@ -31,6 +31,7 @@ class Machine:
             self.add(name, "")
         self.add("id", "echo 1000")
         self.add("apt-get", APT)
+        self.add("apt-cache", "")
         # It runs nothing, and reads what a pipe sends it.
         self.add("sudo", 'echo "sudo $*" >&2; [ "$1" != tee ] || sed -n ""')
 
@@ -90,6 +91,14 @@ def test_an_optional_package_is_left_out_if_it_would_upgrade_a_server(machine):
     machine.lack("memcached")
     status, said = machine.install()
     assert status == 0 and "--no-install-recommends memcached\n" in said
+
+
+def test_an_optional_package_comes_in_the_version_that_fits_the_server(machine):
+    machine.lack("mariadb-backup", UPGRADE)
+    machine.add("apt-cache", 'echo "$2 | 9 | security"; echo "$2 | 6 | main"')
+    (machine.folder / "mariadb-backup=9").write_text(f"{UPGRADE}\n")
+    status, said = machine.install()
+    assert status == 0 and "--no-install-recommends mariadb-backup=6\n" in said
 
 
 def test_without_sudo_only_a_required_package_is_an_error(machine):

@@ -200,6 +200,14 @@ async fn what_an_extension_brings_is_its_creators_and_lends_nobody_permissions()
         "CREATE SCHEMA partman; CREATE EXTENSION pg_partman SCHEMA partman",
         "UPDATE partman.part_config SET premake = 4",
         "CALL partman.run_maintenance_proc()",
+    ] {
+        stdout(&member.psql(&ca, sql));
+    }
+    let repack = "SELECT name FROM pg_available_extensions WHERE name = 'pg_repack'";
+    if stdout(&member.psql(&ca, repack)).is_empty() {
+        return eprintln!("left out: pg_repack is not installed");
+    }
+    for sql in [
         "CREATE EXTENSION pg_repack",
         "CREATE TABLE seen (who text, row text)",
         "GRANT INSERT ON seen TO PUBLIC",
