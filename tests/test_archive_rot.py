@@ -116,12 +116,14 @@ def test_a_snapshot_after_a_damaged_listing_has_every_row(make_region):
 
     listing = snapshot("intact")
     assert full_copies() == 0
+    names = [f"{harm}-{part}" for part, harm in EACH_HARM]
     for number, (part, harm) in enumerate(EACH_HARM, 1):
         damage(file_of(listing, part), harm)
         books.ask("insert into t values (0)")
-        name = f"{harm}-{part}"
-        listing = snapshot(name)
-        assert full_copies() == number, name
+        listing = snapshot(names[number - 1])
+        assert full_copies() == number, f"{harm} {part}"
+    # Only now, as restored clusters write listings of their own.
+    for number, name in enumerate(names, 1):
         named = {"DBClusterIdentifier": name, "SnapshotIdentifier": name}
         clusters.api.restore_db_cluster_from_snapshot(**named, Engine=clusters.ENGINE)
         assert clusters.begin(name).ask("select count(*), sum(n) from t") == [(1000 + number, 500_500)]

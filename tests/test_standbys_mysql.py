@@ -287,6 +287,7 @@ def test_memory_tables_keep_no_follower_or_restore_from_working(region, rds, ord
     before = {name: rebuilds(name) for name in (NAME, "replica")}
     watch = FollowerWatch(region)
     watch.add(rds.describe(NAME))
+    watch.skip_earlier()
     hit = "insert into online values (1, 1) on duplicate key update hits = hits + 1"
     orders.ask("create table online (id int primary key, hits int) engine = memory")
     orders.ask("create table durable (id int primary key)")

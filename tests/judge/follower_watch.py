@@ -31,6 +31,10 @@ class FollowerWatch:
             log = f"{folder}/{described['DbiResourceId']}/log/mariadb.log"
             self._engine_logs += [node / log for node in self._nodes]
 
+    def skip_earlier(self):
+        """Ignores what the watched servers have logged so far."""
+        self._read_to |= {log: log.stat().st_size for log in self._engine_logs if log.exists()}
+
     def check(self):
         """Raises `FollowerStopped` for what was logged since the last check."""
         for line in self._new_lines(self._engine_logs):
