@@ -7,7 +7,7 @@ import pytest
 
 from harness import faults, processes
 from harness.blue_green import Aurora, Deployment, Instance, once_available, open_region, takes_writes, until_stage
-from harness.disasters import lose_everything, restore, wait_archived, with_own_archive
+from harness.disasters import cut_power, lose_everything, restore, wait_archived, with_own_archive
 from harness.host_region import needs_hosts, three_hosts
 from harness.poll import until
 
@@ -129,6 +129,24 @@ def test_all_nodes_die_at_each_stage(make_region, engine):
             if not check_one_writer(deployment, ledger):
                 deployment.switch_over()
             discard(deployment)
+        ledger.check()
+
+
+def test_a_green_cluster_that_dies_before_its_promotion_still_finds_the_fork(make_region):
+    source = create_source(make_region, "aurora-postgresql")
+    region = source.region
+    with source.ledger() as ledger:
+        nodes = region.zones()
+        with until_stage(region, "Detaching"):
+            deployment = Deployment(source)
+        for node in nodes:
+            processes.send(node["pid"], signal.SIGKILL)
+        cut_power(region)
+        until(lambda: not any(processes.runs(node["pid"]) for node in nodes), 20, "the nodes have ended")
+        region.start()
+        ledger.wait_for_more(within=120)
+        deployment.provisioned().switch_over()
+        assert check_one_writer(deployment, ledger)
         ledger.check()
 
 

@@ -5,6 +5,7 @@
 
 use std::net::SocketAddr;
 
+use quorate_engines::EngineError;
 use quorate_rds::agent::{StepError, replica_slot};
 use quorate_rds::clusters::model::{Cluster, ClusterFollowing};
 use quorate_rds::model::{Contact, Instance};
@@ -23,9 +24,23 @@ impl Member {
     ) -> Result<Part, StepError> {
         self.relay = None;
         Ok(match assignment.cluster().followed() {
+            None if self.resumes_promotion(assignment)? => Part::Replicates(None),
             None => Part::Writes,
             Some(source) => Part::Replicates(self.writer_of(assignment, source).await?),
         })
+    }
+
+    /// Whether a green side's PostgreSQL stopped before it was promoted. It must start as a standby and be promoted then: crash
+    /// recovery begins no timeline, so nothing would record the fork. One that was promoted must not begin a second timeline, whose
+    /// later start would be taken for the fork. PostgreSQL removes the signal file in its promotion, and other engines have none.
+    fn resumes_promotion(&self, assignment: &Assignment) -> Result<bool, EngineError> {
+        let cluster = assignment.cluster();
+        if cluster.replicates.is_none() || cluster.access.is_open() || cluster.global.is_some() {
+            return Ok(false);
+        }
+        let signal = self.paths.data().join("standby.signal");
+        let failed = EngineError::io(format!("look for {}", signal.display()));
+        signal.try_exists().map_err(failed)
     }
 
     /// Whether the writer's engine must restart to change between accepting writes and replicating from another cluster.
