@@ -10,9 +10,8 @@ use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 use std::sync::Arc;
 
-use mounting::{Place, can_mount};
+use mounting::{Place, can_mount, open_as_owner};
 use nix::fcntl::{FallocateFlags, RenameFlags, fallocate, renameat2};
-use quorate_volume::Pages;
 use quorate_volume_fs::fuse::{MountError, MountOptions, mount};
 use quorate_volume_fs::testing::MemoryPages;
 use quorate_volume_fs::{FileSystem, Overlay};
@@ -427,8 +426,7 @@ fn what_is_in_use_is_not_unmounted() {
         .prefix("quorate-test-volume-fs-")
         .tempdir()
         .unwrap();
-    let pages: Arc<dyn Pages> = Arc::new(MemoryPages::new(4096, 1_000));
-    let file_system = Arc::new(FileSystem::open_or_format(pages).unwrap());
+    let file_system = open_as_owner(Arc::new(MemoryPages::new(4096, 1_000)));
     let mut mounted = mount(file_system, folder.path(), &MountOptions::default()).unwrap();
     let file = File::create(folder.path().join("file")).unwrap();
     let busy = mounted.unmount();

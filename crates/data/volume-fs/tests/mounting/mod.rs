@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use quorate_volume::Pages;
-use quorate_volume_fs::FileSystem;
 use quorate_volume_fs::fuse::{MountOptions, Mounted, mount, supported};
 use quorate_volume_fs::testing::MemoryPages;
+use quorate_volume_fs::{FileSystem, Ino, SetAttributes};
 
 /// Whether FUSE mounts work here. If not, prints the reason, and the test should be skipped.
 pub(crate) fn can_mount() -> bool {
@@ -18,6 +18,20 @@ pub(crate) fn can_mount() -> bool {
             false
         }
     }
+}
+
+/// Opens or formats a file system in which the tests' user may write. A new one belongs to root.
+pub(crate) fn open_as_owner(pages: Arc<dyn Pages>) -> Arc<FileSystem> {
+    let file_system = FileSystem::open_or_format(pages).unwrap();
+    let user = nix::unistd::geteuid();
+    if !user.is_root() {
+        let owner = SetAttributes {
+            uid: Some(user.as_raw()),
+            ..SetAttributes::default()
+        };
+        file_system.set_attributes(Ino::ROOT, owner).unwrap();
+    }
+    Arc::new(file_system)
 }
 
 pub(crate) struct Place {
@@ -48,8 +62,7 @@ impl Place {
     }
 
     pub(crate) fn mount(&mut self) {
-        let pages: Arc<dyn Pages> = self.pages.clone();
-        let file_system = Arc::new(FileSystem::open_or_format(pages).unwrap());
+        let file_system = open_as_owner(self.pages.clone());
         let mounted = mount(file_system, &self.path(), &MountOptions::default()).unwrap();
         self.mounted = Some(mounted);
     }
