@@ -221,15 +221,21 @@ fn detach(mountpoint: &Path) -> io::Result<()> {
     if geteuid().is_root() {
         return Ok(umount2(mountpoint, MntFlags::MNT_DETACH)?);
     }
-    let mut fusermount = Command::new("fusermount3");
-    fusermount.arg("-uz").arg("--").arg(mountpoint);
-    let output = fusermount.output()?;
-    match output.status.success() {
-        true => Ok(()),
-        false => {
-            let said = String::from_utf8_lossy(&output.stderr);
-            Err(io::Error::other(format!("fusermount3 -uz: {said}")))
-        }
+    fusermount("-uz", mountpoint)
+}
+
+/// Unmounts for a user other than root. A mount that is in use gives `EBUSY`, as it does for root.
+fn fusermount(flags: &str, mountpoint: &Path) -> io::Result<()> {
+    let mut command = Command::new("fusermount3");
+    command.env("LC_ALL", "C").args([flags, "--"]);
+    let output = command.arg(mountpoint).output()?;
+    let said = String::from_utf8_lossy(&output.stderr);
+    if output.status.success() {
+        Ok(())
+    } else if said.contains(Errno::EBUSY.desc()) {
+        Err(Errno::EBUSY.into())
+    } else {
+        Err(io::Error::other(format!("fusermount3 {flags}: {said}")))
     }
 }
 
@@ -256,7 +262,7 @@ impl Mounted {
             let place = self.mountpoint.clone();
             let gone = match geteuid().is_root() {
                 true => umount2(&self.mountpoint, flags).map_err(io::Error::from),
-                false => detach(&self.mountpoint),
+                false => fusermount("-u", &self.mountpoint),
             };
             match gone {
                 Ok(()) => {}
