@@ -45,7 +45,7 @@ def test_the_rules_of_a_known_fault_are_off_unless_asked_for(name):
     fault = KNOWN_FAULTS[name]
     asked = (ENGINES[fault.engines[0]], range(1, 61), fault.actions or ACTIONS)
     assert set(fault.engines) <= ENGINES.keys()
-    assert not set(fault.rules) & sources(draw_round(*asked))
+    assert set(fault.rules) & sources(draw_round(*asked)) == (set() if fault.is_in(asked[0]) else set(fault.rules))
     assert set(fault.rules) <= sources(draw_round(*asked, with_known_faults=True))
 
 

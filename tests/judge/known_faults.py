@@ -13,6 +13,13 @@ class KnownFault:
     rules: tuple[str, ...]
     # If the fault needs one of these actions, the rules stay on in rounds without them. Without rules, they are off.
     actions: tuple[Action, ...] = ()
+    # The engine's first version without it.
+    fixed_in: tuple[int, ...] | None = None
+
+    def is_in(self, engine):
+        if engine.name not in self.engines:
+            return False
+        return self.fixed_in is None or tuple(map(int, engine.version().split("."))) < self.fixed_in
 
 
 _MARIADB = ("mariadb", "mariadb-11", "aurora-mariadb")
@@ -85,6 +92,12 @@ KNOWN_FAULTS = {
         ("mysql-8.0",),
         ("lock_for_export",),
     ),
+    "unlogged sequence after recovery": KnownFault(
+        "The stock PostgreSQL 15.18 leaves an unlogged sequence without a row if it replays its creation.",
+        ("postgres",),
+        ("unlogged_sequence",),
+        fixed_in=(15, 19),
+    ),
     "reset of the binary log": KnownFault(
         "A reset of the binary log stops followers until they are copied afresh, and leaves a gap in the backups.",
         _MARIADB + _MYSQL,
@@ -95,7 +108,7 @@ KNOWN_FAULTS = {
 
 def actions_off(engine):
     """The actions that fail whatever SQL ran."""
-    faults = [fault for fault in KNOWN_FAULTS.values() if engine.name in fault.engines and not fault.rules]
+    faults = [fault for fault in KNOWN_FAULTS.values() if fault.is_in(engine) and not fault.rules]
     return {action for fault in faults for action in fault.actions}
 
 
@@ -104,6 +117,6 @@ def rules_off(engine, actions):
     return {
         rule
         for fault in KNOWN_FAULTS.values()
-        if engine.name in fault.engines and (not fault.actions or set(fault.actions) & set(actions))
+        if fault.is_in(engine) and (not fault.actions or set(fault.actions) & set(actions))
         for rule in fault.rules
     }
