@@ -284,6 +284,9 @@ fn a_dead_mount_is_replaced() {
     if !can_mount() {
         return;
     }
+    if !nix::unistd::geteuid().is_root() {
+        return println!("left out: only root can mount the files that abort a FUSE connection");
+    }
     let mut place = Place::empty();
     fs::write(place.path().join("file"), "x").unwrap();
     place.file_system().sync_all().unwrap();
