@@ -10,7 +10,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 use std::sync::Arc;
 
-use mounting::{Place, can_mount, open_as_owner};
+use mounting::{Place, can_mount, open_as_owner, unmount_when_idle};
 use nix::fcntl::{FallocateFlags, RenameFlags, fallocate, renameat2};
 use quorate_volume_fs::fuse::{MountError, MountOptions, mount};
 use quorate_volume_fs::testing::MemoryPages;
@@ -409,7 +409,7 @@ fn a_reader_changes_its_overlay_and_not_the_volume() {
     data[50_000..50_010].fill(2);
     assert!(fs::read(mnt.join("file")).unwrap() == data);
     drop(file);
-    reader.unmount().unwrap();
+    unmount_when_idle(&mut reader);
     assert_eq!(view.units(), 0);
     assert!(overlay.bytes_used() > 0 && overlay.bytes_used() < 100_000);
     let read_only = Arc::new(FileSystem::open_read_only(view).unwrap());
@@ -417,7 +417,7 @@ fn a_reader_changes_its_overlay_and_not_the_volume() {
     assert!(fs::read(mnt.join("file")).unwrap() == [1; 100_000]);
     let refused = fs::write(mnt.join("own"), "own").unwrap_err();
     assert_eq!(refused.kind(), ErrorKind::ReadOnlyFilesystem);
-    read_only.unmount().unwrap();
+    unmount_when_idle(&mut read_only);
 }
 
 #[test]
@@ -435,7 +435,7 @@ fn what_is_in_use_is_not_unmounted() {
     let busy = mounted.unmount();
     assert!(matches!(busy, Err(MountError::Busy(_))), "{busy:?}");
     drop(file);
-    mounted.unmount().unwrap();
+    unmount_when_idle(&mut mounted);
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
 }
 

@@ -3,9 +3,10 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use quorate_volume::Pages;
-use quorate_volume_fs::fuse::{MountOptions, Mounted, mount, supported};
+use quorate_volume_fs::fuse::{MountError, MountOptions, Mounted, mount, supported};
 use quorate_volume_fs::testing::MemoryPages;
 use quorate_volume_fs::{FileSystem, Ino, SetAttributes};
 
@@ -32,6 +33,19 @@ pub(crate) fn open_as_owner(pages: Arc<dyn Pages>) -> Arc<FileSystem> {
         file_system.set_attributes(Ino::ROOT, owner).unwrap();
     }
     Arc::new(file_system)
+}
+
+/// `cargo test` runs all tests in one process. A child that another test starts holds this test's files until its `exec`.
+pub(crate) fn unmount_when_idle(mounted: &mut Mounted) {
+    let deadline = Instant::now() + Duration::from_secs(20);
+    loop {
+        match mounted.unmount() {
+            Err(MountError::Busy(_)) if Instant::now() < deadline => {
+                std::thread::sleep(Duration::from_millis(5));
+            }
+            result => return result.unwrap(),
+        }
+    }
 }
 
 pub(crate) struct Place {
@@ -68,7 +82,7 @@ impl Place {
     }
 
     pub(crate) fn unmount(&mut self) {
-        self.mounted.take().unwrap().unmount().unwrap();
+        unmount_when_idle(&mut self.mounted.take().unwrap());
     }
 
     pub(crate) fn file_system(&self) -> &Arc<FileSystem> {
