@@ -51,8 +51,9 @@ spec:
             capabilities: {drop: [ALL]}
           resources:
             requests: {cpu: 500m, memory: 256Mi}
+          # /health also fails while the gateway is cut off from the zones, which a restart would not mend.
           livenessProbe:
-            httpGet: {path: /health, port: api}
+            httpGet: {path: /_localstack/health, port: api}
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:

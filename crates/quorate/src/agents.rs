@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use quorate_elasticache::agent::CacheLogs;
 use quorate_region::transport::Router;
 use tokio::task::JoinSet;
@@ -22,6 +22,9 @@ use crate::engines::{HostEngines, follow_engines};
 use crate::node::NodeContext;
 use crate::older_disk::needs_stamps;
 use crate::threads::Threads;
+
+/// Instances are large, so they are scrubbed less often than a node's own stores: by default every sixth day.
+const SCRUB_PERIODS_OF_INSTANCES: u32 = 6;
 
 /// The parts from which the agents of one node are built.
 pub(crate) struct AgentParts<'a> {
@@ -95,18 +98,31 @@ impl Agents {
     }
 
     /// Runs the agents, which start and supervise the node's engines, until `stop`.
-    pub(crate) async fn run(&self, stamper: DiskStamper, stop: &CancellationToken) {
+    pub(crate) async fn run(
+        &self,
+        stamper: DiskStamper,
+        stop: &CancellationToken,
+    ) -> anyhow::Result<()> {
         self.caches.set_disk_timeline(stamper.timeline());
         let stamps = stamper.run(|| needs_stamps(self.rds.catalog.view(), &self.rds.config.node));
         let instances = quorate_rds::agent::run_agent(self.rds.clone(), stop.clone());
         let members = quorate_aurora::agent::run_agent(self.aurora.clone(), stop.clone());
         let caches = quorate_elasticache::agent::run_agent(self.caches.clone(), stop.clone());
-        tokio::join!(
-            stop.run_until_cancelled(stamps),
-            self.threads.run(instances),
-            self.member_threads.run(members),
-            self.threads.run(caches)
-        );
+        let agents = async {
+            tokio::join!(
+                self.threads.run(instances),
+                self.member_threads.run(members),
+                self.threads.run(caches)
+            )
+        };
+        tokio::select! {
+            _ = agents => Ok(()),
+            Some(()) = stop.run_until_cancelled(stamps) => bail!(
+                "the catalog knows a later state of this node's disk: its machine was rolled back while it ran, or another host runs \
+                 as {}. Start it again, and its copies are refilled",
+                self.rds.config.node
+            ),
+        }
     }
 }
 
@@ -140,6 +156,7 @@ pub(crate) fn rds_agent(
         clusters: parts.folder.join("clusters"),
         standby_loss: config.standby_loss(),
         storage_gib_bytes: config.storage_gib_bytes,
+        scrub_every: Duration::from_millis(config.scrub_every_ms) * SCRUB_PERIODS_OF_INSTANCES,
     };
     let logins = quorate_rds::agent::Logins::open(
         &engines.account,

@@ -2,6 +2,7 @@
 
 mod access;
 mod connect;
+mod copies;
 mod drill;
 mod engine;
 mod host;
@@ -26,6 +27,7 @@ use crate::commands;
 
 pub(crate) use access::{AuditArgs, CreateKeyArgs};
 pub(crate) use connect::ConnectArgs;
+pub(crate) use copies::{CopiesArgs, ScrubArgs};
 pub(crate) use drill::{
     CalmArgs, DrillArgs, DrillCommand, DynamoDbDrillArgs, GlobalDrillArgs, MultiAzArgs,
     RegionDrillArgs,
@@ -104,6 +106,10 @@ enum Command {
     Logs(LogsArgs),
     /// Show each database's restorable times and its last trial restore, or what an archive holds
     Backups(BackupsArgs),
+    /// Show the copies of a DB instance, retired ones too; rebuild one, or go on from one
+    Copies(CopiesArgs),
+    /// Verify the checksums of a DB instance's copies now, and have damaged ones rebuilt
+    Scrub(ScrubArgs),
     /// Rebuild regions from their archive, with every resource at its latest restorable time
     Restore(RestoreArgs),
     /// List the engines that this host runs, and add others of any version
@@ -408,6 +414,8 @@ async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
         Command::Prove(args) => return Ok(commands::prove(args).await),
         Command::Logs(args) => commands::logs(args).await?,
         Command::Backups(args) => commands::show_backups(args).await?,
+        Command::Copies(args) => commands::copies(args).await?,
+        Command::Scrub(args) => commands::scrub(args).await?,
         Command::Restore(args) => commands::restore(args).await?,
         Command::Engine(args) => commands::engine(args).await?,
         Command::Members(args) => commands::members(&args)?,

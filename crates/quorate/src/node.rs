@@ -9,6 +9,7 @@ use anyhow::{Context, bail};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use quorate_archive::Archive;
 use quorate_base::UnixMillis;
 use quorate_cipher::Cipher;
 use quorate_consensus::{GroupConfig, Voter};
@@ -23,7 +24,9 @@ use quorate_installation::reach::{keep_directory, voters};
 use quorate_metrics::Recorder;
 use quorate_rds::events::ResourceOwner;
 use quorate_rds::regions::Envoy;
-use quorate_recovery::{CatalogArchiver, RegionKeys, encrypt_old_backups, scrub_archive};
+use quorate_recovery::{
+    CatalogArchiver, RegionKeys, encrypt_old_backups, landmark_of, scrub_archive,
+};
 use quorate_region::transport::{Caller, Router, RpcServer};
 use quorate_region::{Identity, NodeInfo, PeerRole};
 use quorate_views::doctor::serve_time;
@@ -38,6 +41,7 @@ use crate::damage::{self, Store};
 use crate::engines::HostEngines;
 use crate::old_data::encrypt_old_data;
 use crate::older_disk::check_disk;
+use crate::retired::RetiredUpkeep;
 use crate::shutdown::NodeStop;
 
 /// The key in a node's session for its join token's generation (renewal count), stored as four bytes.
@@ -165,6 +169,14 @@ impl NodeContext {
         Store::Catalog.open(folder, open).await.map(Some)
     }
 
+    /// Gives the archive the region's keys, and has it refuse writes where it is not the region's.
+    fn bind_archive(&self, archive: Archive, view: &View) -> Archive {
+        let (region, catalog) = (self.identity.map.region.clone(), view.clone());
+        archive
+            .with_keys(RegionKeys(view.clone()))
+            .with_landmark(move || landmark_of(&region, &catalog))
+    }
+
     /// The catalog client. It uses this node's replica, which it also exposes to other nodes, or else the voters.
     fn catalog(&self, replica: Option<&Arc<Replica>>, router: &mut Router) -> Catalog {
         match replica {
@@ -195,9 +207,8 @@ pub(crate) async fn run(
     let generation = own.identity.generation.to_be_bytes().to_vec();
     lease.observe(GENERATION_KEY, Some(generation));
     let buckets = config.bucket_server(&own.identity.map.region)?;
-    let keys = RegionKeys(catalog.view().clone());
-    let opened =
-        open_archive(&config).map(|archive| archive.with_buckets_at(buckets).with_keys(keys));
+    let opened = open_archive(&config)
+        .map(|archive| own.bind_archive(archive.with_buckets_at(buckets), catalog.view()));
     let archive = opened.as_ref().ok().cloned();
     let refuses = crate::confinement::refuses_encrypted(&folder, &config);
     let engines = HostEngines::of_node(&folder, &config, added)?;
@@ -250,7 +261,7 @@ pub(crate) async fn run(
             anyhow::Ok(check_disk(&folder, &own, &config, &catalog, &lease).await)
         };
         if let Some(stamper) = stop.engines.run_until_cancelled(joined).await.transpose()? {
-            agents.run(stamper, &stop.engines).await;
+            agents.run(stamper, &stop.engines).await?;
         }
         stop.all.cancelled().await;
         anyhow::Ok(())
@@ -336,6 +347,13 @@ fn spawn_upkeep(
     ));
     tasks.spawn(report_disk(folder.to_owned(), lease.clone()));
     tasks.spawn(damage::report_set_aside(folder.to_owned(), lease.clone()));
+    let retired = RetiredUpkeep {
+        folder: folder.to_owned(),
+        node: own.info.id.clone(),
+        owner: own.owner(parts.config),
+        catalog: catalog.clone(),
+    };
+    tasks.spawn(after(has_time, retired.run()));
     if let Some(upkeep) = crate::monitoring::of_node(parts, router, &mut tasks) {
         tasks.spawn(after(has_time, upkeep));
     }

@@ -7,6 +7,8 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     ("quorate-region", &["quorate-base"]),
     ("quorate-journal", &["quorate-cipher"]),
     ("quorate-cipher", &[]),
+    ("quorate-disposal", &["quorate-base"]),
+    ("quorate-integrity", &[]),
     (
         "quorate-consensus",
         &[
@@ -18,9 +20,25 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     ),
     ("quorate-archive", &["quorate-cipher"]),
     ("quorate-backup", &["quorate-base"]),
-    ("quorate-engines", &["quorate-base"]),
-    ("quorate-postgres", &["quorate-base", "quorate-engines"]),
-    ("quorate-mysql", &["quorate-base", "quorate-engines"]),
+    ("quorate-engines", &["quorate-base", "quorate-disposal"]),
+    (
+        "quorate-postgres",
+        &[
+            "quorate-base",
+            "quorate-disposal",
+            "quorate-engines",
+            "quorate-integrity",
+        ],
+    ),
+    (
+        "quorate-mysql",
+        &[
+            "quorate-base",
+            "quorate-disposal",
+            "quorate-engines",
+            "quorate-integrity",
+        ],
+    ),
     ("quorate-images", &[]),
     ("quorate-cache-front", &[]),
     ("quorate-proxy", &["quorate-base"]),
@@ -88,6 +106,8 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-rds",
         &[
+            "quorate-disposal",
+            "quorate-integrity",
             "quorate-secrets",
             "quorate-cipher",
             "quorate-folders",
@@ -110,6 +130,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-aurora",
         &[
+            "quorate-disposal",
             "quorate-cipher",
             "quorate-folders",
             "quorate-metrics",
@@ -210,6 +231,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-elasticache",
         &[
+            "quorate-disposal",
             "quorate-folders",
             "quorate-metrics",
             "quorate-base",
@@ -396,6 +418,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate",
         &[
+            "quorate-disposal",
             "quorate-cloudformation",
             "quorate-delivery",
             "quorate-sdk",

@@ -33,6 +33,7 @@ use crate::credentials::sign_with;
 use crate::description::{DataId, Description};
 use crate::error::{is_device_failure, is_not_found};
 use crate::folder::Folder;
+use crate::landmark::Landmark;
 use crate::{
     ArchiveConfig, ArchiveError, BucketServer, Keys, ObjectInfo, ObjectName, Owner, S3Config,
 };
@@ -48,6 +49,7 @@ pub struct Archive {
     config: Arc<ArchiveConfig>,
     pub(crate) bucket_server: Option<Arc<BucketServer>>,
     pub(crate) keys: Arc<dyn Keys>,
+    pub(crate) landmark: Option<Landmark>,
 }
 
 struct Inner {
@@ -128,6 +130,7 @@ impl Archive {
             config: Arc::new(config.clone()),
             bucket_server: None,
             keys: Arc::new(Vec::new()),
+            landmark: None,
         })
     }
 
@@ -219,14 +222,19 @@ impl Archive {
     }
 
     /// Commits an object by creating its metadata file, once its data is durable. Deletes the data if another writer took the name,
-    /// or the bucket failed its health check. Keeps the data if the outcome is unknown.
+    /// or the archive is unfit. Keeps the data if the outcome is unknown.
     pub(crate) async fn claim(
         &self,
         name: &ObjectName,
         description: &Description,
     ) -> Result<(), ArchiveError> {
         let data = self.data_key(name, &description.data);
-        if let Err(unfit) = self.check_fit() {
+        // A mount can vanish during an upload, and a bucket cannot.
+        let fit = match self.folder() {
+            Some(_) => self.check_landmark("describing", name).await,
+            None => self.check_fit(),
+        };
+        if let Err(unfit) = fit {
             self.discard(name, &data).await;
             return Err(unfit);
         }

@@ -17,6 +17,7 @@ mod error;
 mod fetch;
 mod folder;
 mod info;
+mod landmark;
 mod list;
 mod mirror;
 mod name;

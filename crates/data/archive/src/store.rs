@@ -90,6 +90,7 @@ impl Archive {
         input: Input,
         doing: String,
     ) -> Result<ObjectInfo, ArchiveError> {
+        self.check_landmark("storing", name).await?;
         // Check cheaply that the name is free, before gigabytes are uploaded. The later conditional write of the metadata file is
         // authoritative.
         if self.description(name).await?.is_some() {

@@ -22,6 +22,7 @@ use crate::logtail::LogTail;
 use crate::root::MountView;
 use crate::strays;
 use crate::usage::Usage;
+use crate::vitals::Vitals;
 
 /// How an engine ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -95,6 +96,9 @@ pub struct EngineProcess {
     stop: Signal,
     exit: watch::Receiver<Option<ExitKind>>,
     stop_requested: Arc<AtomicBool>,
+    is_hung: Arc<AtomicBool>,
+    /// Has a further reference while the node itself keeps the engine paused.
+    pauses: Arc<()>,
     unlimited: Option<Unlimited>,
     group: Option<PathBuf>,
     started: Instant,
@@ -144,6 +148,8 @@ impl EngineProcess {
         let its_data = data.clone();
         let its_log = log.clone();
         let requested = Arc::clone(&stop_requested);
+        let is_hung = Arc::new(AtomicBool::new(false));
+        let was_hung = Arc::clone(&is_hung);
         let its_group = group.clone();
         tokio::spawn(async move {
             let guard_exit = wait.wait().await;
@@ -153,7 +159,14 @@ impl EngineProcess {
             if let Some(group) = its_group {
                 cgroup::remove(&group);
             }
-            let kind = exit_kind(guard_exit, requested.load(Ordering::SeqCst), &its_log);
+            let kind = if was_hung.load(Ordering::SeqCst) {
+                ExitKind::Crashed {
+                    exit: String::from("it was hung, and was killed"),
+                    log_tail: its_log.read(),
+                }
+            } else {
+                exit_kind(guard_exit, requested.load(Ordering::SeqCst), &its_log)
+            };
             tracing::info!(data = %its_data.display(), ?kind, "an engine has ended");
             sender.send_replace(Some(kind));
         });
@@ -166,6 +179,8 @@ impl EngineProcess {
             stop,
             exit,
             stop_requested,
+            is_hung,
+            pauses: Arc::default(),
             unlimited,
             group,
             started: Instant::now(),
@@ -268,6 +283,42 @@ impl EngineProcess {
     pub async fn kill(&self) -> ExitKind {
         self.pipe.kill();
         self.exited().await
+    }
+
+    /// Kills an engine that makes no progress. Its end counts as a crash.
+    pub fn kill_as_hung(&self) {
+        self.is_hung.store(true, Ordering::SeqCst);
+        self.pipe.kill();
+    }
+
+    /// Announces that the node pauses the engine until the result is dropped, so that it does not count as hung.
+    #[must_use]
+    pub fn announce_pause(&self) -> Arc<()> {
+        Arc::clone(&self.pauses)
+    }
+
+    /// Whether the node itself keeps the engine paused.
+    #[must_use]
+    pub fn is_paused(&self) -> bool {
+        Arc::strong_count(&self.pauses) > 1
+    }
+
+    /// Whether the engine's first process is stopped by a signal.
+    #[must_use]
+    pub fn is_stopped(&self) -> bool {
+        self.pid
+            .is_some_and(|pid| Vitals::of_main(pid).is_main_stopped)
+    }
+
+    /// Reads the states of all the engine's threads.
+    ///
+    /// # Errors
+    /// [`EngineError::NotRunning`], [`EngineError::Io`].
+    pub async fn vitals(&self) -> Result<Vitals, EngineError> {
+        let pid = self.pid.ok_or_else(|| self.not_running())?;
+        blocking(move || Ok(Vitals::of_all(pid)))
+            .await
+            .map_err(EngineError::io("look at the engine's processes"))
     }
 
     /// The tail of the engine's log since its last start.

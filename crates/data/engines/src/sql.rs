@@ -133,6 +133,15 @@ pub trait SqlServer: Any + Send + Sync {
     /// Forwards a client's cancel request to the server, if that is safe. True if it was forwarded.
     async fn cancel(&self, packet: &[u8]) -> Result<bool, EngineError>;
 
+    /// Runs a trivial statement on the administrator's open connection. The caller bounds the time.
+    async fn ping(&self) -> Result<(), EngineError>;
+
+    /// Returns once the server reacts to a new connection, be it with a refusal. The caller bounds the time.
+    async fn answers_login(&self);
+
+    /// A position up to which the WAL or InnoDB's redo log is on the server's disk in whole records; none if it is unknown now.
+    async fn flushed_position(&self) -> Result<Option<u64>, EngineError>;
+
     /// Reads the server's activity statistics.
     async fn activity(&self) -> Result<Activity, EngineError>;
 

@@ -179,7 +179,9 @@ async fn a_replica_follows_refuses_writes_takes_over_by_hand_and_keeps_its_data(
         std::fs::read_to_string(format!("/proc/{}/cmdline", first.process().pid().unwrap()));
     assert!(!arguments.unwrap().contains(INNER));
     drop(first);
-    two.paths.remove_all().unwrap();
+    two.paths
+        .remove_all(&quorate_disposal::Disposal::UserAsked)
+        .unwrap();
     assert!(!two.paths.root().exists());
 }
 

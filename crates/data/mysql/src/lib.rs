@@ -85,7 +85,7 @@ pub use follow::{
     keep_applying, resume_receiving, stand_alone,
 };
 pub use install::{MysqlInstall, MysqlVersion, find_mysql};
-pub use log_end::{last_transaction, log_ends_before};
+pub use log_end::{last_transaction, log_ends_before, scan_logs};
 pub use log_mirror::{CompleteMirror, LogMirror, LogRange, LogSize};
 pub use log_numbers::number_log_apart;
 pub use log_retention::{is_log_read_by_users, keep_logs, purge_logs_beyond};
@@ -104,7 +104,7 @@ pub use standby::{
 };
 pub use tools::install_in_place;
 pub use trial::{describe_mysql, try_mysql};
-pub use undo::undo_unanswered;
+pub use undo::{keep_last_log, undo_unanswered};
 pub use unrepeatable::{UNREPEATABLE, differs_from_source, has_logged_unrepeatable};
 pub use upgrade::MysqlUpgrade;
 pub use writes::FREE_STORAGE_ROLE;

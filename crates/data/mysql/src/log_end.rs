@@ -1,9 +1,10 @@
 //! The end of the binary log in a data folder, read without a server.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use quorate_engines::{BinlogPlace, EngineError};
+use quorate_integrity::{LogScan, first_bad_event, scan_redo};
 
 use crate::binlog::{Event, LogReader, ONE_SEQUENCE, listed, log_files, number_of};
 use crate::server::uuid;
@@ -48,6 +49,33 @@ fn last_in(file: &Path, primary: &str) -> io::Result<u64> {
         });
     }
     Ok(last)
+}
+
+/// How far InnoDB's crash recovery would get in a data folder; none if that is unknown. A bad event in the open binary log counts as
+/// a hole, because recovery would cut that log there. Blocks.
+///
+/// # Errors
+/// [`EngineError::Io`].
+pub fn scan_logs(data: &Path) -> Result<Option<LogScan>, EngineError> {
+    let scan = || {
+        let Some(mut scan) = scan_redo(data)? else {
+            return Ok(None);
+        };
+        // A binary log that is missing ends before the standby's or the archive's, which is checked apart.
+        if let Some(last) = last_log(data)?.filter(|last| last.exists()) {
+            scan.has_hole |= first_bad_event(&last)?.is_some();
+        }
+        Ok(Some(scan))
+    };
+    scan().map_err(EngineError::io("verify the logs"))
+}
+
+/// The newest file of the binary log, if there is a log.
+pub(crate) fn last_log(data: &Path) -> io::Result<Option<PathBuf>> {
+    match log_files(data) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+        files => Ok(files?.last().map(|name| data.join(name))),
+    }
 }
 
 /// Whether the binlog in a data folder ends before a position that it once had.

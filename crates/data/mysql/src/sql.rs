@@ -8,9 +8,11 @@ use async_trait::async_trait;
 use quorate_engines::{
     Activity, Checksums, Cutover, EngineError, EngineProcess, ExitKind, LogPlace, LogUsage, Logged,
     Rotation, SessionMonitor, SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
+    answers_login,
 };
 use rand::RngCore;
 
+use crate::follow::text;
 use crate::sessions::Monitor;
 use crate::{
     MysqlUpgrade, PasswordHash, RunningMysql, follow_state, go_on_alone, is_log_read_by_users,
@@ -93,6 +95,26 @@ impl SqlServer for RunningMysql {
     async fn cancel(&self, _packet: &[u8]) -> Result<bool, EngineError> {
         // The MySQL protocol has no cancel requests.
         Ok(false)
+    }
+
+    async fn ping(&self) -> Result<(), EngineError> {
+        self.run("ask whether the server answers", "DO 0").await
+    }
+
+    async fn answers_login(&self) {
+        // The server speaks first.
+        answers_login(&self.paths().socket(), &[]).await;
+    }
+
+    async fn flushed_position(&self) -> Result<Option<u64>, EngineError> {
+        let query = match self.flavour() {
+            super::Flavour::Mariadb => "SHOW GLOBAL STATUS LIKE 'Innodb_lsn_flushed'",
+            super::Flavour::Mysql => {
+                "SHOW GLOBAL STATUS LIKE 'Innodb_redo_log_flushed_to_disk_lsn'"
+            }
+        };
+        let rows = self.ask("ask what is flushed", query).await?;
+        Ok(text(&rows, "Value").and_then(|lsn| lsn.parse().ok()))
     }
 
     async fn activity(&self) -> Result<Activity, EngineError> {

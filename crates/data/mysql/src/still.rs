@@ -75,7 +75,9 @@ impl RunningMysql {
         let pid = Pid::from_raw(pid.ok_or_else(gone)?);
         let doing = format!("copy {}", from.display());
         let _locks = self.settle_tables().await?;
+        let announced = self.process().announce_pause();
         let copied = blocking(move || {
+            let _announced = announced;
             let _standing = PauseGuard::begin(pid)?;
             copy_tree(&from, &to, |file| is_log(&from, file))?;
             let last = log_files(&from)?.pop().unwrap_or_default();

@@ -8,13 +8,15 @@
 use std::fs::OpenOptions;
 use std::io;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use quorate_disposal::Disposal;
 use quorate_engines::EngineError;
 
-use crate::binlog::{Event, LogReader, log_files};
+use crate::binlog::{Event, LogReader};
 use crate::follow::executed_by;
 use crate::gtid_set::GtidSet;
+use crate::log_end::last_log;
 use crate::paths::MysqlPaths;
 
 /// Truncates a crashed primary's binlog, so that its next start rolls back the transactions that `leader` lacks. After a clean
@@ -41,11 +43,16 @@ pub async fn undo_unanswered(paths: &MysqlPaths, leader: SocketAddr) -> Result<(
     Ok(())
 }
 
-fn last_log(data: &Path) -> io::Result<Option<PathBuf>> {
-    match log_files(data) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
-        files => Ok(files?.last().map(|name| data.join(name))),
-    }
+/// Hands a former primary's last binlog file to `undone`, before [`undo_unanswered`] or MariaDB's own start cuts it. Blocks.
+///
+/// # Errors
+/// [`EngineError::Io`].
+pub fn keep_last_log(paths: &MysqlPaths, undone: &Disposal) -> Result<(), EngineError> {
+    let keep = || {
+        let last = last_log(&paths.data())?.filter(|last| last.exists());
+        undone.keep_before_overwrite(paths.root(), last.as_slice())
+    };
+    keep().map_err(EngineError::io("keep the end of the binary log"))
 }
 
 /// The binlog offset of the first transaction that is not in `has`. A torn last event is ignored, since the server discards it

@@ -45,6 +45,10 @@ impl AdminConnections {
         }
     }
 
+    pub(crate) fn port(&self) -> u16 {
+        self.port
+    }
+
     /// The cached connection, reopened if it is broken.
     pub(crate) async fn kept(&self) -> Result<Arc<Client>, EngineError> {
         let mut kept = self.kept.lock().await;

@@ -15,6 +15,10 @@ pub struct ControlData {
     pub timeline: TimelineId,
     /// The WAL position of the last checkpoint.
     pub checkpoint: WalPosition,
+    /// The WAL position at which crash recovery begins.
+    pub redo: WalPosition,
+    /// Whether the pages carry checksums.
+    pub has_checksums: bool,
     /// How far recovery must go before the data is consistent; zero when it need not.
     pub min_recovery_end: WalPosition,
     /// The size of a WAL segment file.
@@ -77,6 +81,8 @@ impl ControlData {
             system_identifier: read("system identifier", field("Database system identifier")?)?,
             timeline: TimelineId(read("timeline", field("Latest checkpoint's TimeLineID")?)?),
             checkpoint: read("checkpoint", field("Latest checkpoint location")?)?,
+            redo: read("redo position", field("Latest checkpoint's REDO location")?)?,
+            has_checksums: field("Data page checksum version")? != "0",
             min_recovery_end: read("recovery end", field("Minimum recovery ending location")?)?,
             segment_bytes: read("segment size", field("Bytes per WAL segment")?)?,
             floors: FLOORS
@@ -103,6 +109,8 @@ pg_control version number:            1300
 Database system identifier:           7300000000000000001
 Database cluster state:               shut down in recovery
 Latest checkpoint location:           0/3000060
+Latest checkpoint's REDO location:    0/3000028
+Data page checksum version:           1
 Latest checkpoint's TimeLineID:       2
 Minimum recovery ending location:     0/3000110
 max_connections setting:              112

@@ -3,34 +3,76 @@
 use std::fs;
 use std::path::Path;
 
-use quorate_engines::{EngineError, TimelineId, WalPlace};
+use quorate_engines::{EngineError, TimelineId, WalPlace, WalPosition};
+use quorate_integrity::{LogScan, WalFiles};
 
 use crate::archiving::{LOG_FOLDER, read_history};
 use crate::controldata::ControlData;
 use crate::timelines::Ancestry;
 use crate::wal::Wal;
 
-/// The end of the WAL on the folder's newest timeline; none if it does not continue the last checkpoint. Blocks.
+/// The end that the WAL on the folder's newest timeline claims to have; none if it does not continue the last checkpoint. This is
+/// quick, and verifies no checksum. Blocks.
 ///
 /// # Errors
 /// [`EngineError::Io`].
 pub fn wal_end(data: &Path, control: &ControlData) -> Result<Option<WalPlace>, EngineError> {
     let folder = data.join(LOG_FOLDER);
-    let failed = || EngineError::io(format!("read {}", folder.display()));
-    // Take the newest timeline from the history files: the control file records a promotion only at the next checkpoint.
-    let mut timeline = control.timeline;
-    for entry in fs::read_dir(&folder).map_err(failed())? {
-        let name = entry.map_err(failed())?.file_name();
-        let digits = name.to_str().and_then(|name| name.strip_suffix(".history"));
-        if let Some(number) = digits.and_then(|digits| u32::from_str_radix(digits, 16).ok()) {
-            timeline = timeline.max(TimelineId(number));
-        }
-    }
-    let Some(ancestry) = Ancestry::parse(&read_history(&folder, timeline)?, timeline) else {
+    let Some(ancestry) = newest_ancestry(&folder, control)? else {
         return Ok(None);
     };
+    let timeline = ancestry.timeline();
     let end = Wal::new(&folder, ancestry, control.segment_bytes).end(control.checkpoint);
     Ok(end
-        .map_err(failed())?
+        .map_err(EngineError::io(format!("read {}", folder.display())))?
         .map(|position| WalPlace { timeline, position }))
+}
+
+/// How far replay would get from the record at `start`, with all checksums verified. None for a base backup that has not started
+/// yet, whose control file does not say where its log begins. Blocks.
+///
+/// # Errors
+/// [`EngineError::Io`].
+pub fn scan_wal(
+    data: &Path,
+    control: &ControlData,
+    start: WalPosition,
+) -> Result<Option<LogScan>, EngineError> {
+    if data.join("backup_label").exists() {
+        return Ok(None);
+    }
+    let folder = data.join(LOG_FOLDER);
+    let mut best: Option<LogScan> = None;
+    // A follower learns of a new timeline before it has that timeline's files.
+    let mut next = newest_ancestry(&folder, control)?;
+    while let Some(ancestry) = next.filter(|it| it.timeline() >= control.timeline) {
+        let path_of = |number| folder.join(ancestry.segment_file(number, control.segment_bytes));
+        let scan = WalFiles::new(&path_of, control.segment_bytes).scan(start.0);
+        let scan = scan.map_err(EngineError::io(format!("read {}", folder.display())))?;
+        best = best.filter(|best| best.end >= scan.end).or(Some(scan));
+        next = ancestry.parent().map(|(parent, _)| parent);
+    }
+    // After a clean shutdown nothing follows the checkpoint, whatever an earlier crash has left there.
+    let is_clean = |scan: &LogScan| control.state == "shut down" && scan.end > control.checkpoint.0;
+    Ok(best.map(|scan| LogScan {
+        has_hole: scan.has_hole && !is_clean(&scan),
+        ..scan
+    }))
+}
+
+/// Takes the newest timeline from the history files: the control file records a promotion only at the next checkpoint.
+fn newest_ancestry(folder: &Path, control: &ControlData) -> Result<Option<Ancestry>, EngineError> {
+    let failed = || EngineError::io(format!("read {}", folder.display()));
+    let mut timeline = control.timeline;
+    for entry in fs::read_dir(folder).map_err(failed())? {
+        let name = entry.map_err(failed())?.file_name();
+        timeline = timeline.max(name.to_str().and_then(history_of).unwrap_or(timeline));
+    }
+    Ok(Ancestry::parse(&read_history(folder, timeline)?, timeline))
+}
+
+/// The timeline whose history file has this name.
+pub(crate) fn history_of(name: &str) -> Option<TimelineId> {
+    let digits = name.strip_suffix(".history")?;
+    u32::from_str_radix(digits, 16).ok().map(TimelineId)
 }

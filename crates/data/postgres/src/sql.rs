@@ -8,8 +8,10 @@ use async_trait::async_trait;
 use quorate_engines::{
     Activity, Checksums, Cutover, EngineError, EngineProcess, ExitKind, LogPlace, LogUsage, Logged,
     Rotation, SessionMonitor, SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
+    answers_login,
 };
 
+use crate::error::sql_error;
 use crate::sessions::Monitor;
 use crate::{
     CancelOutcome, PostgresConfig, PostgresUpgrade, RunningPostgres, analyze, end_async_streams,
@@ -72,6 +74,23 @@ impl SqlServer for RunningPostgres {
 
     async fn cancel(&self, packet: &[u8]) -> Result<bool, EngineError> {
         Ok(self.deliver_cancel(packet).await? == CancelOutcome::Delivered)
+    }
+
+    async fn ping(&self) -> Result<(), EngineError> {
+        let asked = self.admin().await?.batch_execute("").await;
+        asked.map_err(sql_error("ask whether the server answers"))
+    }
+
+    async fn answers_login(&self) {
+        /// The request for TLS, which a new backend answers before it looks at any catalog.
+        const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
+        let name = format!(".s.PGSQL.{}", self.admin.port());
+        answers_login(&self.paths().socket().join(name), &SSL_REQUEST).await;
+    }
+
+    async fn flushed_position(&self) -> Result<Option<u64>, EngineError> {
+        let wal = self.flushed_wal().await?;
+        Ok(wal.flushed.max(wal.replayed).map(|at| at.0))
     }
 
     async fn activity(&self) -> Result<Activity, EngineError> {

@@ -19,6 +19,14 @@ pub(crate) fn history_file(timeline: TimelineId) -> String {
     format!("{:08X}.history", timeline.0)
 }
 
+/// The position at which the WAL file with this name begins; none for other files.
+#[must_use]
+pub fn segment_start(name: &str, segment_bytes: u64) -> Option<WalPosition> {
+    let half = |at: usize| u64::from_str_radix(name.get(at..at + 8)?, 16).ok();
+    let start = (half(8)? << 32).checked_add(half(16)?.checked_mul(segment_bytes)?);
+    start.filter(|_| name.len() == 24).map(WalPosition)
+}
+
 impl Ancestry {
     /// Reads the history file of `newest`: a line for each timeline before it, with the position where that was left. The
     /// first timeline has none.
@@ -35,6 +43,19 @@ impl Ancestry {
         }
         known.push((newest, begins));
         Some(Ancestry(known))
+    }
+
+    /// The newest timeline.
+    pub(crate) fn timeline(&self) -> TimelineId {
+        self.0
+            .last()
+            .map_or(TimelineId(1), |(timeline, _)| *timeline)
+    }
+
+    /// The position at which this history leaves `timeline`, or the last one before it; none if it never does.
+    pub(crate) fn fork_from(&self, timeline: TimelineId) -> Option<WalPosition> {
+        let later = self.0.iter().find(|(later, _)| *later > timeline);
+        later.map(|(_, begins)| *begins)
     }
 
     /// The timeline history without its newest timeline, and the position at which that one forked off its parent.

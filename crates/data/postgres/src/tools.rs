@@ -8,14 +8,17 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_disposal::Disposal;
 use quorate_engines::guard::{GuardExit, GuardedCommand};
 use quorate_engines::{
-    BackupPipe, DataState, EngineError, LogTail, MemberPaths, NO_SPACE, durable, image, strays,
+    BackupPipe, DataState, EngineError, LogTail, MemberPaths, NO_SPACE, blocking, durable, image,
+    strays,
 };
 
 use crate::config::PostgresConfig;
 use crate::conninfo::Upstream;
 use crate::controldata::ControlData;
+use crate::fork::files_after_fork;
 use crate::modules::Modules;
 use crate::preload::preloaded;
 use crate::server::PostgresHost;
@@ -242,15 +245,16 @@ impl PostgresTools {
     /// Runs `pg_rewind` to undo this folder's writes since it diverged from the source. The server must be stopped; one that
     /// crashed is recovered first. `config` is the one that the server will start with. The source must have written a checkpoint
     /// since its promotion: before that its control file still tells of the older timeline, and the tool would find nothing to
-    /// do.
+    /// do. The log after the fork goes to `undone`.
     ///
     /// # Errors
-    /// [`EngineError::Tool`] when the source could not be reached: the folder is as it was.
+    /// [`EngineError::Sql`] or [`EngineError::Tool`] when the source could not be reached: the folder is as it was.
     /// [`EngineError::DataUnusable`] when there is nothing to rewind, [`EngineError::NoSpace`].
     pub async fn rewind(
         &self,
         source: &Upstream,
         config: &PostgresConfig,
+        undone: &Disposal,
     ) -> Result<RewindOutcome, EngineError> {
         let paths = &self.paths;
         if paths.data_state() != DataState::Whole {
@@ -260,16 +264,25 @@ impl PostgresTools {
             });
         }
         paths.clear(&self.host.account).await?;
+        let control = match self.controldata().await {
+            Err(EngineError::Tool { detail, .. }) => return self.give_up_rewind(detail),
+            control => control?,
+        };
+        let files = files_after_fork(&paths.data(), &control, source).await?;
+        let (undone, home) = (undone.clone(), paths.root().to_owned());
+        blocking(move || undone.keep_before_overwrite(&home, &files))
+            .await
+            .map_err(EngineError::io("keep the log after the fork"))?;
+        paths.forget_flushed()?;
         // Configure the folder as a primary: `pg_rewind` may first run crash recovery, which refuses standby mode.
         config.write(paths, &self.host.account, &Modules::default(), Some(false))?;
-        let marked = || EngineError::io(format!("mark {}", paths.rewinding().display()));
-        durable::write_atomically(&paths.rewinding(), b"", 0o600, &self.host.account)
-            .map_err(marked())?;
+        self.mark_rewinding()?;
         let mut args: Vec<OsString> = vec!["--target-pgdata".into(), paths.data().into()];
         args.push("--source-server".into());
         args.push(source.conninfo().into());
         let ran = self.run("pg_rewind", args, source).await?;
-        let unmark = || durable::remove(&paths.rewinding()).map_err(marked());
+        let unmark =
+            || durable::remove(&paths.rewinding()).map_err(EngineError::io("end a rewind"));
         if ran.exit == GuardExit::Ended(0) {
             // Remove the old primary's slots ourselves: `pg_rewind` does so only when it has something to rewind.
             logical_slots::remove_stale_slots(paths)?;
@@ -289,6 +302,17 @@ impl PostgresTools {
             EngineError::Tool { detail, .. } => Ok(RewindOutcome::Impossible(detail)),
             other => Err(other),
         }
+    }
+
+    fn mark_rewinding(&self) -> Result<(), EngineError> {
+        let mark = self.paths.rewinding();
+        durable::write_atomically(&mark, b"", 0o600, &self.host.account)
+            .map_err(EngineError::io(format!("mark {}", mark.display())))
+    }
+
+    fn give_up_rewind(&self, why: String) -> Result<RewindOutcome, EngineError> {
+        self.mark_rewinding()?;
+        Ok(RewindOutcome::Impossible(why))
     }
 
     /// Checks that `postgres` can load a shared library, without starting a server. The data folder must be initialized, and no

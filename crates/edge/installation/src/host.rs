@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
 use serde::{Deserialize, Serialize};
 
-use quorate_base::RegionName;
+use quorate_base::{NodeId, RegionName};
 use quorate_region::{
     CertificateAuthority, Directory, HostSetup, Identity, NodeInfo, PeerRole, RegionMap,
     write_secret,
@@ -199,11 +199,36 @@ impl Invitation {
         });
         if is_newer {
             // Save the node's identity last, so that an interrupted renewal can be repeated.
+            self.move_config(layout, id, &Identity::load(&file)?)?;
             self.gateway
                 .save(&layout.gateway_identity(&self.node.map.region))?;
             self.node.save(&file)?;
         }
         Ok(is_newer)
+    }
+
+    /// Gives the host's configuration the node's new address wherever it has the old one. The operator's other settings stay.
+    fn move_config(&self, layout: &Layout, id: &NodeId, known: &Identity) -> anyhow::Result<()> {
+        let ip_in = |identity: &Identity| identity.map.node(id).map(|node| node.address.ip());
+        let moved = ip_in(known).zip(ip_in(&self.node));
+        let Some((old, new)) = moved.filter(|(old, new)| old != new) else {
+            return Ok(());
+        };
+        let file = config_file(layout);
+        let config = Config::load(Some(&file))?;
+        let mut own: toml::Table = std::fs::read_to_string(&file)?.parse()?;
+        if config.api.ip() == old {
+            let api = SocketAddr::new(new, config.api.port());
+            own.insert("api".into(), api.to_string().into());
+        }
+        if config.endpoint_address == old {
+            own.insert("endpoint_address".into(), new.to_string().into());
+        }
+        let mut names = config.endpoint_names;
+        names.retain(|name| *name != new.to_string());
+        names.push(new.to_string());
+        own.insert("endpoint_names".into(), names.into());
+        Ok(write_secret(&file, own.to_string().as_bytes())?)
     }
 
     /// Sets this host up with the certificates and configuration in these join credentials.

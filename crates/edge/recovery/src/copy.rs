@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_base::{RegionName, UnixMillis};
 use quorate_cipher::Key;
-use quorate_control::Draft;
+use quorate_control::{Draft, View};
 
 use crate::history::ArchiveHistory;
 use crate::key::{ArchiveEncryption, FOR_CATALOG};
@@ -45,6 +45,15 @@ pub(crate) fn folder_of(
     history: &ArchiveHistory,
 ) -> Result<ObjectName, ArchiveError> {
     format!("{ROOT}/{region}/{:08x}", history.id).parse()
+}
+
+/// The folder by which a region knows its archive: that of its catalog's copies, once one of them is stored for certain.
+pub fn landmark_of(region: &RegionName, catalog: &View) -> Result<Option<ObjectName>, String> {
+    let stored = catalog.read::<ArchiveHistory>(ArchiveHistory::ID);
+    let stored = stored.map_err(|error| error.to_string())?;
+    let history = stored.and_then(|stored| stored.record.before_last_copy());
+    let folder = history.map(|history| folder_of(region, &history));
+    folder.transpose().map_err(|error| error.to_string())
 }
 
 /// The archive object name of the newest catalog backup that `history` has recorded. Names sort by backup number.

@@ -17,7 +17,7 @@ mod services;
 mod survive;
 
 pub use archiver::{CatalogArchiver, await_nodes, flush};
-pub use copy::CatalogCopy;
+pub use copy::{CatalogCopy, landmark_of};
 pub use encryption::{RegionKeys, encrypt_old_backups, keys_of_copies};
 pub use history::adopt;
 pub use key::{KeyState, close_key, key_state, open_ca, protect, read_key};

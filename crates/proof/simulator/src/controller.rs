@@ -98,6 +98,7 @@ impl World {
             primary_alive: is_alive(seen.primary.as_ref()?),
             standby_alive: seen.standby().is_some_and(|(node, _)| is_alive(node)),
             only_standby_has_space: false,
+            only_standby_is_intact: false,
             only_standby_stays: false,
         });
         let mut record = database.clone();

@@ -18,6 +18,7 @@ use crate::cli::{GatewayArgs, NodeArgs};
 use crate::gateway::{ApiListener, Gateway};
 use crate::node;
 use crate::priority;
+use crate::reach::watch_reach;
 use crate::shutdown;
 use crate::table::say;
 use crate::up::store_key;
@@ -47,6 +48,12 @@ pub(crate) async fn node(args: NodeArgs) -> anyhow::Result<()> {
             .with_context(|| format!("the token {} is missing", token.display()))?,
         (None, None, None) => only_node(&args.data.layout()?)?,
     };
+    // The host's own configuration names the region's gateways, which the engines' certificates need whatever file was given.
+    if let Some(own) = host_config(&args.data.layout()?).filter(|_| !args.child) {
+        let mut names = Config::load(Some(&own))?.endpoint_names;
+        names.retain(|name| !config.endpoint_names.contains(name));
+        config.endpoint_names.extend(names);
+    }
     priority::claim_share();
     let stop = shutdown::of_node(args.child)?;
     node::run(folder, added, config, stop).await
@@ -155,6 +162,8 @@ pub(super) async fn run_gateway(
             .await;
     }
     listener.switch.set_ready();
+    let reach = watch_reach(regions, listener.switch.clone());
+    tokio::spawn(stop.run_until_cancelled_owned(reach));
     say(&format!(
         "gateway runs. API: http://{}",
         gateway.running.api

@@ -306,6 +306,33 @@ pub fn note_rollback(
     Ok(())
 }
 
+/// Makes a node's copy of an instance the primary as it is, because the operator has accepted what it may lack. The other copies are
+/// then retired and rebuilt.
+///
+/// # Errors
+/// When a record cannot be read.
+pub fn continue_from(
+    catalog: &mut Draft,
+    owner: &ResourceOwner,
+    stored: &Stored<Instance>,
+    node: &NodeId,
+) -> Result<(), CatalogError> {
+    let (mut record, now) = (stored.record.clone(), UnixMillis::now());
+    record.order = None;
+    record.topology.resume_with(node, now);
+    replace(catalog, stored, &record)?;
+    if let Some(mut log) = catalog.read::<InstanceBackup>(&record.resource_id)? {
+        let _was_open = end_chain(&mut log.chains, "its DB instance continued with older data");
+        catalog.put(&record.resource_id, &log);
+    }
+    let zone = node.zone();
+    let message =
+        format!("The DB instance continues with its data in {zone}, as the operator has asked");
+    let (id, event) = instance_event(now, owner, &stored.id, &message, EventCategory::Recovery);
+    catalog.put(&id, &event);
+    Ok(())
+}
+
 /// Lists each gapless chain of archived log that has a base backup, for disaster recovery.
 pub fn archived_log<P: Copy + Default + Ord>(
     id: &str,

@@ -9,7 +9,8 @@
 //! interrupted replacement resumes.
 
 use std::fs;
-use std::io;
+
+use quorate_disposal::Disposal;
 
 use super::marker::MemberMarker;
 use super::paths::{DataState, MemberPaths};
@@ -57,31 +58,24 @@ impl MemberPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`], [`EngineError::Unexpected`]: the call can be retried.
-    pub fn take_fresh(&self, account: &EngineAccount) -> Result<bool, EngineError> {
+    pub fn take_fresh(&self, old: &Disposal, account: &EngineAccount) -> Result<bool, EngineError> {
         let fresh = MemberPaths::new(&self.fresh(), account)?;
         let Some(marker) = MemberMarker::read(&fresh)? else {
             return Ok(false);
         };
         let failed = || EngineError::io(format!("replace {}", self.data().display()));
         let data = self.data();
-        let condemned = self.condemned();
         // If the replacement copy's data folder is missing, an interrupted earlier attempt has already moved it into place.
         if fresh.data_state() == DataState::Whole {
-            durable::remove_tree(&condemned).map_err(failed())?;
-            match fs::rename(&data, &condemned) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    return Err(failed()(error));
-                }
-                _ => {}
-            }
+            old.remove(&data).map_err(failed())?;
             fs::rename(fresh.data(), &data).map_err(failed())?;
             durable::sync_parent(&data).map_err(failed())?;
             durable::sync_parent(&fresh.data()).map_err(failed())?;
         }
+        self.forget_observations()?;
         durable::remove(&self.rewinding()).map_err(failed())?;
         marker.write(self, account)?;
         self.discard_fresh()?;
-        durable::remove_tree(&condemned).map_err(failed())?;
         Ok(true)
     }
 
@@ -121,8 +115,8 @@ impl MemberPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn take_image(&self) -> Result<(), EngineError> {
-        self.remove_data()?;
+    pub fn take_image(&self, old: &Disposal) -> Result<(), EngineError> {
+        self.remove_data(old)?;
         let taken = fs::rename(self.image().join("data"), self.data());
         let taken = taken.and_then(|()| durable::sync_parent(&self.data()));
         taken.map_err(EngineError::io(format!("make {}", self.data().display())))?;
@@ -131,7 +125,10 @@ impl MemberPaths {
 
     /// Checks that the disk has space for a second copy of the data. The current copy stays until the new one is complete, and a
     /// full disk would stop its server.
-    pub(super) fn require_space(&self) -> Result<(), EngineError> {
+    ///
+    /// # Errors
+    /// [`EngineError::NoSpaceBeside`], [`EngineError::Io`].
+    pub fn require_space(&self) -> Result<(), EngineError> {
         let data = self.data();
         let needed = bytes_below(&data) + RESERVE_BYTES;
         let stat = nix::sys::statvfs::statvfs(self.root())
@@ -193,22 +190,22 @@ mod tests {
     fn a_copy_is_replaced_only_by_one_that_is_marked() {
         let root = tempfile::tempdir().unwrap();
         let (account, paths, fresh) = member(root.path());
-        assert!(!paths.take_fresh(&account).unwrap());
+        assert!(!paths.take_fresh(&Disposal::Scratch, &account).unwrap());
         assert_eq!(content(&paths), "old");
         marker(2).write(&fresh, &account).unwrap();
-        assert!(paths.take_fresh(&account).unwrap());
+        assert!(paths.take_fresh(&Disposal::Scratch, &account).unwrap());
         assert_eq!(content(&paths), "new");
         assert_eq!(MemberMarker::read(&paths).unwrap(), Some(marker(2)));
-        assert!(!paths.fresh().exists() && !paths.condemned().exists());
-        assert!(!paths.take_fresh(&account).unwrap());
+        assert!(!paths.fresh().exists());
+        assert!(!paths.take_fresh(&Disposal::Scratch, &account).unwrap());
     }
 
     #[test]
     fn a_replacement_that_was_cut_short_goes_on() {
         type Cut = fn(&MemberPaths, &MemberPaths);
-        let away: Cut = |paths, _| fs::rename(paths.data(), paths.condemned()).unwrap();
+        let away: Cut = |paths, _| fs::remove_dir_all(paths.data()).unwrap();
         let moved: Cut = |paths, fresh| {
-            fs::rename(paths.data(), paths.condemned()).unwrap();
+            fs::remove_dir_all(paths.data()).unwrap();
             fs::rename(fresh.data(), paths.data()).unwrap();
         };
         for cut in [away, moved] {
@@ -218,7 +215,7 @@ mod tests {
             fs::write(paths.rewinding(), "").unwrap();
             marker(2).write(&fresh, &account).unwrap();
             cut(&paths, &fresh);
-            assert!(paths.take_fresh(&account).unwrap());
+            assert!(paths.take_fresh(&Disposal::Scratch, &account).unwrap());
             assert_eq!(content(&paths), "new");
             assert_eq!(paths.data_state(), DataState::Whole);
             assert_eq!(MemberMarker::read(&paths).unwrap(), Some(marker(2)));
@@ -232,7 +229,7 @@ mod tests {
         marker(2).write(&fresh, &account).unwrap();
         let again = paths.prepare_fresh(&account).unwrap();
         assert_eq!(again.data_state(), DataState::Missing);
-        assert!(!paths.take_fresh(&account).unwrap());
+        assert!(!paths.take_fresh(&Disposal::Scratch, &account).unwrap());
         assert_eq!(content(&paths), "old");
     }
 }

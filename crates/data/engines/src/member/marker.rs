@@ -98,6 +98,18 @@ impl MemberMarker {
         Ok(Some(envelope.member))
     }
 
+    /// Whether `member.json` is there, and its content is lost. One of a later version is not damaged.
+    #[must_use]
+    pub fn is_damaged(paths: &MemberPaths) -> bool {
+        match fs::read(paths.marker()) {
+            Ok(bytes) => match serde_json::from_slice::<Envelope>(&bytes) {
+                Ok(it) => it.version == VERSION && it.checksum != it.member.checksum(),
+                Err(_) => serde_json::from_slice::<serde_json::Value>(&bytes).is_err(),
+            },
+            Err(error) => error.raw_os_error() == Some(nix::libc::EIO),
+        }
+    }
+
     fn checksum(&self) -> String {
         let text = serde_json::to_vec(self).unwrap_or_default();
         format!("{:016x}", fnv1a(&text))

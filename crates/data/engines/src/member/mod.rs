@@ -3,8 +3,10 @@
 
 mod fresh;
 mod marker;
+mod observations;
 mod paths;
 mod upgraded;
 
 pub use marker::{MemberMarker, MemberRole};
+pub use observations::{FlushedPosition, Request};
 pub use paths::{DataState, MemberPaths};

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   ROOT/member.json      what this folder is (see `marker`)
+//!   ROOT/flushed, …       what the node has seen of the data (see `observations`)
 //!   ROOT/guard.lock       held by the guard that serves it
 //!   ROOT/data/            PGDATA
 //!   ROOT/data.copying/    a base backup that has not finished
@@ -16,8 +17,9 @@
 //! `data.rewinding` is there too.
 
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+
+use quorate_disposal::Disposal;
 
 use crate::account::EngineAccount;
 use crate::durable;
@@ -130,12 +132,6 @@ impl MemberPaths {
         self.root().join("upgrade")
     }
 
-    /// The folder to which a replaced data folder is renamed before removal. Under its original name, half-removed data would seem
-    /// complete.
-    pub(super) fn condemned(&self) -> PathBuf {
-        self.root().join("data.removing")
-    }
-
     /// The path of the marker file, which records the folder's resource, incarnation and last role.
     #[must_use]
     pub fn marker(&self) -> PathBuf {
@@ -230,34 +226,29 @@ impl MemberPaths {
         }
     }
 
-    /// Removes a database server's data folder, the replacement and upgrade copies beside it, and its socket folder. Keeps its logs
-    /// and certificates. The server must not be running.
+    /// Disposes of the data folder, and removes the unfinished copies beside it and the socket folder. Keeps the logs and
+    /// certificates. The server must not be running.
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn remove_data(&self) -> Result<(), EngineError> {
+    pub fn remove_data(&self, disposal: &Disposal) -> Result<(), EngineError> {
         let failed = || EngineError::io(format!("remove the data below {}", self.root().display()));
         self.discard_fresh()?;
         self.discard_upgrade()?;
-        let condemned = self.condemned();
-        durable::remove_tree(&condemned).map_err(failed())?;
-        match fs::rename(self.data(), &condemned) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(failed()(error)),
-            _ => {}
-        }
-        durable::remove_tree(&condemned).map_err(failed())?;
+        disposal.remove(&self.data()).map_err(failed())?;
+        self.forget_observations()?;
         durable::remove_tree(&self.copying()).map_err(failed())?;
         durable::remove(&self.rewinding()).map_err(failed())?;
         let _ = fs::remove_dir_all(self.socket());
         Ok(())
     }
 
-    /// Removes the database server's whole folder. No server may run on it.
+    /// Disposes of the data folder, and removes the rest of the server's folder. No server may run on it.
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn remove_all(&self) -> Result<(), EngineError> {
-        self.remove_data()?;
+    pub fn remove_all(&self, disposal: &Disposal) -> Result<(), EngineError> {
+        self.remove_data(disposal)?;
         durable::remove_tree(self.root())
             .map_err(EngineError::io(format!("remove {}", self.root().display())))
     }
@@ -291,7 +282,7 @@ mod tests {
         assert_eq!(paths.data_state(), DataState::Whole);
         fs::write(paths.rewinding(), "").unwrap();
         assert_eq!(paths.data_state(), DataState::HalfRewound);
-        paths.remove_data().unwrap();
+        paths.remove_data(&Disposal::UserAsked).unwrap();
         assert_eq!(paths.data_state(), DataState::Missing);
     }
 }

@@ -10,6 +10,8 @@
 
 use std::fs;
 
+use quorate_disposal::Disposal;
+
 use super::marker::MemberMarker;
 use super::paths::MemberPaths;
 use crate::account::EngineAccount;
@@ -57,6 +59,7 @@ impl MemberPaths {
     pub fn take_upgrade(
         &self,
         incarnation: &str,
+        old: &Disposal,
         account: &EngineAccount,
     ) -> Result<bool, EngineError> {
         let place = MemberPaths::new(&self.upgrade(), account)?;
@@ -68,7 +71,7 @@ impl MemberPaths {
         let failed = || EngineError::io(format!("take {}", self.upgrade().display()));
         fs::rename(self.upgrade(), self.fresh()).map_err(failed())?;
         durable::sync_parent(&self.fresh()).map_err(failed())?;
-        self.take_fresh(account)
+        self.take_fresh(old, account)
     }
 }
 
@@ -101,19 +104,30 @@ mod tests {
         let version = || fs::read_to_string(paths.data().join("PG_VERSION")).unwrap();
 
         assert!(
-            !paths.take_upgrade("2", &account).unwrap(),
+            !paths
+                .take_upgrade("2", &Disposal::Scratch, &account)
+                .unwrap(),
             "it may not be whole"
         );
         marker("2").write(&place, &account).unwrap();
-        assert!(!paths.take_upgrade("1", &account).unwrap());
-        assert!(!paths.take_fresh(&account).unwrap());
+        assert!(
+            !paths
+                .take_upgrade("1", &Disposal::Scratch, &account)
+                .unwrap()
+        );
+        assert!(!paths.take_fresh(&Disposal::Scratch, &account).unwrap());
         assert_eq!(version(), "15");
 
         // Simulate a crash after the replacement's first rename.
         fs::rename(paths.upgrade(), paths.fresh()).unwrap();
-        assert!(paths.take_fresh(&account).unwrap());
+        assert!(paths.take_fresh(&Disposal::Scratch, &account).unwrap());
         assert_eq!(version(), "17");
         assert_eq!(MemberMarker::read(&paths).unwrap(), Some(marker("2")));
-        assert!(!paths.has_upgrade() && !paths.take_upgrade("2", &account).unwrap());
+        assert!(
+            !paths.has_upgrade()
+                && !paths
+                    .take_upgrade("2", &Disposal::Scratch, &account)
+                    .unwrap()
+        );
     }
 }

@@ -13,6 +13,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use quorate_disposal::Disposal;
+
 use crate::account::EngineAccount;
 use crate::durable;
 use crate::error::EngineError;
@@ -181,22 +183,16 @@ impl RedisPaths {
         remove_unfinished_saves(&self.data()).map_err(EngineError::io("remove unfinished saves"))
     }
 
-    /// Removes the Redis server's data folder. The server must not be running.
+    /// Disposes of the data, and removes the rest of the folder and its socket. No server may run on it.
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn remove_data(&self) -> Result<(), EngineError> {
-        let data = self.data();
-        let failed = EngineError::io(format!("remove {}", data.display()));
-        durable::remove_tree(&data).map_err(failed)
-    }
-
-    /// Removes the whole folder and its socket. No server may run on it.
-    ///
-    /// # Errors
-    /// [`EngineError::Io`].
-    pub fn remove_all(&self) -> Result<(), EngineError> {
+    pub fn remove_all(&self, disposal: &Disposal) -> Result<(), EngineError> {
         let failed = || EngineError::io(format!("remove {}", self.root().display()));
+        // A cache that persists nothing leaves nothing to keep.
+        if fs::read_dir(self.data()).is_ok_and(|mut files| files.next().is_some()) {
+            disposal.remove(&self.data()).map_err(failed())?;
+        }
         match fs::remove_dir_all(self.folder.socket()) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 return Err(failed()(error));

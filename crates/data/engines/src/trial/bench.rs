@@ -4,6 +4,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use quorate_disposal::Disposal;
+
 use crate::account::{EngineAccount, make_open_dir};
 use crate::durable;
 use crate::error::EngineError;
@@ -75,7 +77,7 @@ impl TrialBench {
     fn clear(&self) -> Result<(), EngineError> {
         for member in self.members() {
             // `remove_all` also removes the server's socket folder, which is outside the scratch folder.
-            MemberPaths::new(&member, &self.account)?.remove_all()?;
+            MemberPaths::new(&member, &self.account)?.remove_all(&Disposal::Scratch)?;
         }
         durable::remove_tree(&self.folder)
             .map_err(EngineError::io(format!("remove {}", self.folder.display())))

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_disposal::Disposal;
 use quorate_engines::{EngineError, ReplayWait, StopMode, TimelineId};
 use quorate_postgres::{
     CancelOutcome, FollowerLag, RewindOutcome, RunningPostgres, create_slot, drop_slot,
@@ -107,7 +108,7 @@ async fn the_old_primary_rejoins(
     let config = first.following(second);
     let outcome = first
         .tools
-        .rewind(&first.upstream(second), &config)
+        .rewind(&first.upstream(second), &config, &Disposal::Scratch)
         .await
         .unwrap();
     assert_eq!(outcome, RewindOutcome::Rewound);
@@ -126,7 +127,7 @@ async fn the_old_primary_rejoins(
     rejoined.stop(StopMode::Fast, READY).await.unwrap();
     let again = first
         .tools
-        .rewind(&first.upstream(second), &config)
+        .rewind(&first.upstream(second), &config, &Disposal::Scratch)
         .await
         .unwrap();
     assert_eq!(again, RewindOutcome::NotNeeded);
@@ -202,12 +203,13 @@ async fn a_copy_without_a_certificate_or_source_leaves_nothing_that_looks_whole(
     );
     let rewind = first
         .tools
-        .rewind(&first.upstream(&second), &first.config())
+        .rewind(
+            &first.upstream(&second),
+            &first.config(),
+            &Disposal::Scratch,
+        )
         .await;
-    assert!(
-        matches!(rewind, Err(EngineError::Tool { .. })),
-        "{rewind:?}"
-    );
+    assert!(matches!(rewind, Err(EngineError::Sql { .. })), "{rewind:?}");
     assert_eq!(first.paths.data_state(), quorate_engines::DataState::Whole);
 }
 

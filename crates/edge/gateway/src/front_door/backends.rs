@@ -51,6 +51,7 @@ impl Backends {
 struct State {
     backends: Option<Arc<Backends>>,
     is_ready: bool,
+    is_cut_off: bool,
 }
 
 /// Connects the API listener to its backends. Requests wait while there are none.
@@ -70,6 +71,16 @@ impl Switch {
     /// Has `/health` report success.
     pub fn set_ready(&self) {
         self.state.send_modify(|state| state.is_ready = true);
+    }
+
+    /// Has `/health` fail while the gateway reaches no catalog, so that load balancers pass it over.
+    pub fn set_cut_off(&self, is_cut_off: bool) {
+        self.state
+            .send_modify(|state| state.is_cut_off = is_cut_off);
+    }
+
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.state.borrow().is_cut_off
     }
 
     /// Waits until a client requests a reset of test mode. The API listener's backends are disconnected by then.

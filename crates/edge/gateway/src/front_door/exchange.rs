@@ -50,7 +50,7 @@ impl ListenerState {
     ) -> Reply {
         let (parts, body) = request.into_parts();
         if pages::is_unsigned_read(&parts.method, &parts.headers)
-            && let Some(page) = pages::health_at(parts.uri.path(), self.switch.is_ready())
+            && let Some(page) = pages::health_at(parts.uri.path(), &self.switch)
         {
             return with_headers(reply(page), &parts, &request_id());
         }

@@ -5,6 +5,8 @@ use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 
 use crate::front_door::answer::whole;
 
+use crate::front_door::Switch;
+
 /// The source of the `/metrics` page.
 pub trait MetricsPage: Send + Sync {
     /// The page, in Prometheus's text format.
@@ -41,8 +43,12 @@ pub(crate) fn is_unsigned_read(method: &Method, headers: &HeaderMap) -> bool {
 }
 
 /// The health response for this path, if it is our health URL or one of LocalStack's.
-pub(crate) fn health_at(path: &str, is_ready: bool) -> Option<Response<Bytes>> {
+pub(crate) fn health_at(path: &str, switch: &Switch) -> Option<Response<Bytes>> {
+    let is_ready = switch.is_ready();
     let page = match path {
+        "/health" if switch.is_cut_off() => {
+            return Some(status_page(StatusCode::SERVICE_UNAVAILABLE, "cut off"));
+        }
         "/health" => return Some(health(is_ready)),
         "/_localstack/health" => {
             let state = if is_ready { "running" } else { "starting" };
@@ -72,11 +78,14 @@ pub(crate) fn health_at(path: &str, is_ready: bool) -> Option<Response<Bytes>> {
 
 /// The answer to `/health`.
 pub(crate) fn health(is_ready: bool) -> Response<Bytes> {
-    let (status, word) = if is_ready {
-        (StatusCode::OK, "ok")
+    if is_ready {
+        status_page(StatusCode::OK, "ok")
     } else {
-        (StatusCode::SERVICE_UNAVAILABLE, "starting")
-    };
+        status_page(StatusCode::SERVICE_UNAVAILABLE, "starting")
+    }
+}
+
+fn status_page(status: StatusCode, word: &str) -> Response<Bytes> {
     whole(
         status,
         "application/json",

@@ -6,6 +6,7 @@ use std::time::Duration;
 use rand::Rng;
 
 use quorate_control::Progress;
+use quorate_disposal::Disposal;
 use quorate_rds::agent::{StepError, listen_address};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
 use quorate_rds::clusters::records;
@@ -108,7 +109,7 @@ impl Member {
         // An earlier incarnation of this node may have left a stale mount.
         take_away(&self.paths.data());
         self.clear_slot(Slot::Second);
-        self.paths.remove_all()?;
+        self.paths.remove_all(&Disposal::Scratch)?;
         let key = AuroraMemberReport::key(&self.resource_id);
         self.host.base.lease.observe(&key, None);
         Ok(())

@@ -9,6 +9,7 @@ use tokio::sync::watch;
 
 use quorate_base::Epoch;
 use quorate_control::{Progress, QUEUED, Stored};
+use quorate_disposal::{Disposal, Owner, RetiredCopies};
 use quorate_engines::redis::{RedisPaths, ServerInfo};
 use quorate_engines::{EngineError, ExitKind};
 use quorate_folders::EncryptedFolder;
@@ -249,7 +250,10 @@ impl Member {
     ) -> Result<Progress, StepError> {
         match step {
             MemberStep::Leave => return self.leave(cache).await,
-            MemberStep::Discard => self.discard().await?,
+            MemberStep::Discard => {
+                self.discard(&self.replaced("a new member replaced it"))
+                    .await?
+            }
             MemberStep::Start(primary) => {
                 if let Some(why) = self.pauses(&cache.record, record)? {
                     self.send_report(shard, EngineState::Down, Some(why));
@@ -319,13 +323,21 @@ impl Member {
             return Ok(Progress::Done);
         }
         tracing::info!(member = %self.id.folder(), "this member is no longer needed: it is removed");
-        self.discard().await?;
+        self.discard(&self.replaced("the catalog no longer placed it on this node"))
+            .await?;
         self.forget();
         Ok(Progress::Gone)
     }
 
     async fn leave(&mut self, cache: &Stored<Cache>) -> Result<Progress, StepError> {
-        self.discard().await?;
+        if matches!(cache.record.desired, Desired::Deleted { .. }) {
+            self.discard(&Disposal::UserAsked).await?;
+            let deleted = self.retired().delete_all_of(&self.owner());
+            deleted.map_err(EngineError::io("remove the retired copies"))?;
+        } else {
+            self.discard(&self.replaced("its member left the cache"))
+                .await?;
+        }
         let id = self.id.clone();
         let change = |cache: &mut Cache| {
             if let Some(shard) = cache.topology.shards.get_mut(&id.shard) {
@@ -342,13 +354,29 @@ impl Member {
         self.host.lease.observe(&key, None);
     }
 
-    /// Stops the cache server and removes its data folder.
-    async fn discard(&mut self) -> Result<(), StepError> {
+    fn retired(&self) -> RetiredCopies {
+        RetiredCopies::beside(&self.host.config.folder)
+    }
+
+    fn owner(&self) -> Owner {
+        Owner::Cache(self.id.resource_id.clone())
+    }
+
+    fn replaced(&self, why: &str) -> Disposal {
+        Disposal::Replaced {
+            retired: self.retired(),
+            owner: self.owner(),
+            why: why.to_owned(),
+        }
+    }
+
+    /// Stops the cache server and disposes of its folder.
+    async fn discard(&mut self, disposal: &Disposal) -> Result<(), StepError> {
         if let Some(engine) = &self.engine {
             engine.process().kill().await;
         }
         self.drop_engine();
-        Ok(self.paths()?.remove_all()?)
+        Ok(self.paths()?.remove_all(disposal)?)
     }
 
     /// Stops the engine cleanly, and records whether it persisted all its data.

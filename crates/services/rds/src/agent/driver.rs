@@ -8,6 +8,7 @@ use quorate_engines::{EngineError, StopMode};
 use quorate_folders::EncryptionError;
 
 use crate::agent::assignment::Assignment;
+use crate::agent::disposal::FRESH_COPY;
 use crate::agent::member::Member;
 use crate::agent::upgrading::Upgrading;
 use crate::decide::lifecycle::may_forget_copies;
@@ -71,7 +72,8 @@ impl Driven for Member {
         self.notice_exit();
         if self.engine.is_none() {
             // Finish swapping in a fresh copy of the data, if the node stopped in the middle of that.
-            self.paths.take_fresh(&self.host.account)?;
+            self.paths
+                .take_fresh(&self.replaced(FRESH_COPY), &self.host.account)?;
             self.paths.discard_image()?;
             let grows = self.upgrading.as_ref().is_some_and(Upgrading::grows);
             if !grows && self.paths.has_upgrade() {
@@ -83,6 +85,7 @@ impl Driven for Member {
         };
         self.inputs = assignment.inputs();
         self.reach_far_source(&mut assignment).await?;
+        self.keep_marker(&assignment).await?;
         let Some(facts) = self.facts(&assignment)? else {
             if !may_forget_copies(assignment.instance()) {
                 self.kill_engine().await;

@@ -5,12 +5,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use quorate_backup::LogRun;
 use quorate_control::Progress;
 use quorate_engines::trial::TrialBench;
 use quorate_engines::{
     Checksums, Comparison, EngineAccount, EngineError, LogPlace, MemberPaths, SettingInfo,
     SqlServer, UpgradeTool,
 };
+use quorate_integrity::{LogScan, PageFormat};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
@@ -23,7 +25,7 @@ use crate::agent::snapshot::SnapshotError;
 use crate::agent::starts::Start;
 use crate::agent::taking::{Source, Wanted};
 use crate::decide::member::{MemberFacts, UpstreamFacts};
-use crate::model::{MajorUpgrade, RestoreLog, Snapshot};
+use crate::model::{LogOffset, MajorUpgrade, RestoreLog, Snapshot};
 use crate::offerings::Program;
 
 /// The engine-specific operations on a DB instance's data that need no running server.
@@ -53,11 +55,36 @@ pub(crate) trait InstanceEngine: Sync {
         assignment: &Assignment,
     ) -> Result<bool, StepError>;
 
-    /// The end of the WAL or binlog in the member's data folder; none if it cannot be determined from the files.
+    /// How far crash recovery would get in the member's data folder, by the checksums; none if the files do not tell.
+    async fn scan_log(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<Option<LogScan>, StepError>;
+
+    /// Writes the archived log from the position `from` on into the member's own log. False if that cannot be done.
+    async fn mend_log(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        archived: &[LogRun<LogOffset>],
+        from: u64,
+    ) -> Result<bool, StepError>;
+
+    /// The format of the member's pages; none if they have no checksums.
+    async fn page_format(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<Option<&'static dyn PageFormat>, StepError>;
+
+    /// The end of the WAL or binlog in the member's data folder, as far as `scan` has found it intact; none if it cannot be
+    /// determined from the files.
     async fn log_end(
         &self,
         member: &Member,
         assignment: &Assignment,
+        scan: Option<LogScan>,
     ) -> Result<Option<LogEnd>, StepError>;
 
     /// Whether this member's log files end before `archived`, although that position was archived from this very copy of the data.
@@ -65,6 +92,7 @@ pub(crate) trait InstanceEngine: Sync {
         &self,
         member: &Member,
         assignment: &Assignment,
+        scan: Option<LogScan>,
         archived: &LogPlace,
     ) -> Result<bool, StepError>;
 

@@ -1,7 +1,7 @@
 //! Collects the inputs for deciding a member's next step: the catalog's desired state, the data on disk, and the running engine.
 
 use quorate_base::Epoch;
-use quorate_engines::{EngineError, MemberMarker, MemberRole};
+use quorate_engines::{EngineError, MemberMarker, MemberRole, Request};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::engine::engine_of;
@@ -30,19 +30,28 @@ impl Member {
             return Ok(None);
         };
         let leads = role == Role::Primary && instance.source.is_none();
+        let is_replica = role == Role::Primary && instance.source.is_some();
+        let upstream = assignment.upstream(role).filter(|_| !leads);
+        // A read replica has no place in sync to give up, so only its own node knows that it is to be rebuilt.
+        let is_rebuilt =
+            is_replica && upstream.is_some() && self.paths.is_asked_for(Request::Rebuild);
         Ok(Some(MemberFacts {
             desired: instance.desired,
             leads,
             own: lineage(instance),
-            is_replica: role == Role::Primary && instance.source.is_some(),
+            is_replica,
             ever_served: topology.serving.is_some(),
             primary_down: topology.primary_down,
             in_sync: topology.in_sync,
             failed: topology.members[&self.host.config.node].state == MemberState::Failed,
             behind: topology.is_behind(&self.host.config.node),
             resumes: topology.resumes,
-            upstream: assignment.upstream(role).filter(|_| !leads),
-            copy: self.copy(instance)?,
+            upstream,
+            copy: if is_rebuilt {
+                CopyFacts::Outdated
+            } else {
+                self.copy(instance)?
+            },
             engine: match &self.engine {
                 None => EngineFacts::Down,
                 Some(engine) if engine.leads => EngineFacts::Leads,
@@ -60,7 +69,7 @@ impl Member {
         if !engine_of(&instance.settings.engine_version).holds_data(self)? {
             return Ok(CopyFacts::None);
         }
-        let Some(marker) = MemberMarker::read(&self.paths)? else {
+        let Some(marker) = self.marker()? else {
             return Ok(CopyFacts::None);
         };
         let members = &instance.topology.members;

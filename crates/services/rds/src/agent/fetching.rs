@@ -30,7 +30,7 @@ impl Member {
                 .replay(self, assignment, &place, log, None)
                 .await?;
         }
-        Ok(self.paths.take_image()?)
+        Ok(self.paths.take_image(&self.replaced_at_creation())?)
     }
 
     /// Fetches a snapshot into a staging folder beside the member's data, and returns that folder.
@@ -39,6 +39,7 @@ impl Member {
         assignment: &Assignment,
         restore: &Restore,
     ) -> Result<MemberPaths, StepError> {
+        self.make_space_for_copy()?;
         let place = self.paths.prepare_image(&self.host.account)?;
         let prepare = async {
             self.prepare_place(&place)?;

@@ -6,17 +6,21 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, RwLock};
 use std::time::Duration;
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::runtime::Handle;
 
 use quorate_archive::Archive;
 use quorate_base::NodeId;
-use quorate_control::{Catalog, CatalogError, Lease, Links, Turns};
+use quorate_control::{Catalog, CatalogError, Lease, Links, NodeRecord, Turns};
+use quorate_disposal::RetiredCopies;
 use quorate_engines::guard::GuardProgram;
 use quorate_engines::{EngineAccount, SqlServer};
 use quorate_metrics::Recorder;
 use quorate_region::EngineIssuer;
 use quorate_region::transport::Caller;
 
+use crate::agent::driver::StepError;
 use crate::agent::installs::Installs;
 use crate::agent::logins::Logins;
 use crate::events::ResourceOwner;
@@ -42,6 +46,8 @@ pub struct AgentConfig {
     pub standby_loss: Duration,
     /// The bytes that count as a gibibyte of `AllocatedStorage`.
     pub storage_gib_bytes: u64,
+    /// The time between two scrubs of a member's pages; zero for none but those that are asked for.
+    pub scrub_every: Duration,
 }
 
 /// The agent's shared dependencies.
@@ -147,6 +153,28 @@ impl AgentHost {
     /// The server that runs here for an instance.
     pub fn server_of(&self, resource_id: &str) -> Option<Arc<dyn SqlServer>> {
         self.servers().get(resource_id).cloned()
+    }
+
+    /// The node's retired copies.
+    pub(crate) fn retired(&self) -> RetiredCopies {
+        RetiredCopies::beside(&self.config.folder)
+    }
+
+    /// Calls another node of the region.
+    pub(crate) async fn call<Q: Serialize + Sync, A: DeserializeOwned>(
+        &self,
+        node: &NodeId,
+        method: &'static str,
+        question: &Q,
+        within: Duration,
+    ) -> Result<A, StepError> {
+        let failed = |why: String| StepError::Host(format!("no answer of node {node}: {why}"));
+        let known = self.catalog.view().read::<NodeRecord>(node.as_str())?;
+        let known = known.ok_or_else(|| failed(String::from("it has left the region")))?;
+        let answer = self
+            .caller
+            .call(node, known.record.address, method, question, within);
+        answer.await.map_err(|error| failed(error.to_string()))
     }
 
     /// The engines that are currently installed on the host.

@@ -1,5 +1,4 @@
-//! Detects lost commits before a primary's engine restarts, by comparing its log with the standby's and the archive's
-//! (`docs/design/older-copies.md`).
+//! Compares a primary's log with the standby's and the archive's, before its engine restarts (`docs/design/damage.md`).
 //!
 //! Logs are read from their files: a running primary writes new log at once, which would hide that it was behind.
 
@@ -10,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use quorate_backup::open_chain;
-use quorate_control::NodeRecord;
 use quorate_engines::EngineError;
+use quorate_integrity::LogScan;
 use quorate_region::transport::{Requester, Router};
 
 use crate::agent::assignment::Assignment;
@@ -20,7 +19,6 @@ use crate::agent::facts::lineage;
 use crate::agent::host::AgentHost;
 use crate::agent::member::Member;
 use crate::decide::member::CopyFacts;
-use crate::model::Behind;
 
 const METHOD: &str = "rds.log-end";
 /// The timeout for the standby's node to report the end of its log. It can be short: the stamp on the node's disk already detects a
@@ -56,45 +54,18 @@ async fn standby_end(
     if member.copy(assignment.instance())? != CopyFacts::Followed(lineage(assignment.instance())) {
         return Ok(None);
     }
-    assignment.engine().log_end(&member, &assignment).await
+    assignment
+        .engine()
+        .log_end(&member, &assignment, None)
+        .await
 }
 
 impl Member {
-    /// Marks the primary as having lost commits if its log ends before the standby's or the archive's. Returns whether it did.
-    pub(super) async fn mark_if_behind(&self, assignment: &Assignment) -> Result<bool, StepError> {
-        let topology = &assignment.instance().topology;
-        let is_behind = async {
-            Ok::<_, StepError>(
-                self.is_behind_archive(assignment).await?
-                    || self.is_behind_standby(assignment).await?,
-            )
-        };
-        // Skip the check for lost commits if this agent process has just stopped the engine cleanly, which loses nothing.
-        if !topology.is_serving() || self.restarts_as.is_none() {
-            return Ok(false);
-        }
-        match is_behind.await {
-            Ok(true) => {}
-            Ok(false) => return Ok(false),
-            // If the log cannot be read, start the primary anyway. A crash can leave files that only the engine's own recovery
-            // understands.
-            Err(error) => {
-                tracing::warn!(instance = %assignment.id(), %error, "the primary's log cannot be compared before its start");
-                return Ok(false);
-            }
-        }
-        assignment
-            .change(&self.host, None, |instance| {
-                instance
-                    .topology
-                    .fall_behind(&self.host.config.node, Behind::Log);
-                instance.drop_reboot_if_behind();
-            })
-            .await?;
-        Ok(true)
-    }
-
-    async fn is_behind_archive(&self, assignment: &Assignment) -> Result<bool, StepError> {
+    pub(super) async fn is_behind_archive(
+        &self,
+        assignment: &Assignment,
+        scan: Option<LogScan>,
+    ) -> Result<bool, StepError> {
         let backup = self
             .backup()?
             .map(|stored| stored.record)
@@ -109,46 +80,45 @@ impl Member {
             Some(archived) => {
                 assignment
                     .engine()
-                    .ends_before(self, assignment, &archived)
+                    .ends_before(self, assignment, scan, &archived)
                     .await
             }
             None => Ok(false),
         }
     }
 
-    async fn is_behind_standby(&self, assignment: &Assignment) -> Result<bool, StepError> {
-        let topology = &assignment.instance().topology;
-        let Some((standby, _)) = topology.standby().filter(|_| topology.in_sync) else {
+    pub(super) async fn is_behind_standby(
+        &self,
+        assignment: &Assignment,
+        scan: Option<LogScan>,
+    ) -> Result<bool, StepError> {
+        let Some(theirs) = self.standby_end(assignment).await? else {
             return Ok(false);
         };
-        let Some(node) = self
-            .host
-            .catalog
-            .view()
-            .read::<NodeRecord>(standby.as_str())?
-        else {
-            return Ok(false);
+        let own = assignment.engine().log_end(self, assignment, scan).await?;
+        Ok(own.is_some_and(|own| own < theirs))
+    }
+
+    /// The end of the log of the standby in sync; none if there is none, or its node does not tell in time.
+    pub(super) async fn standby_end(
+        &self,
+        assignment: &Assignment,
+    ) -> Result<Option<LogEnd>, StepError> {
+        let topology = &assignment.instance().topology;
+        let Some((standby, _)) = topology.standby().filter(|_| topology.in_sync) else {
+            return Ok(None);
         };
         let deadline = Instant::now() + STANDBY_WAIT;
         loop {
-            let answer = self.host.caller.call::<_, Option<LogEnd>>(
-                standby,
-                node.record.address,
-                METHOD,
-                &self.resource_id,
-                STANDBY_WAIT,
-            );
-            match answer.await {
-                Ok(Some(theirs)) => {
-                    return Ok(assignment
-                        .engine()
-                        .log_end(self, assignment)
-                        .await?
-                        .is_some_and(|own| own < theirs));
-                }
+            match self
+                .host
+                .call(standby, METHOD, &self.resource_id, STANDBY_WAIT)
+                .await
+            {
+                Ok(Some(end)) => return Ok(Some(end)),
                 answer if Instant::now() >= deadline => {
                     tracing::warn!(instance = %assignment.id(), ?answer, "the standby has not reported the end of its log");
-                    return Ok(false);
+                    return Ok(None);
                 }
                 _ => tokio::time::sleep(RETRY).await,
             }

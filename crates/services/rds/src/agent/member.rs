@@ -4,18 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_control::{Turn, key_of};
-use quorate_engines::{ExitKind, MemberPaths};
+use quorate_engines::{ExitKind, MemberMarker, MemberPaths, Request};
 use quorate_folders::EncryptedFolder;
 use quorate_mysql::{Caveat, Source};
 use quorate_postgres::{SlotRecorder, SlotRetention};
 use tokio::sync::{Notify, watch};
-use tokio::task::AbortHandle;
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
 
 use crate::agent::archiver::Archiving;
 use crate::agent::certificates::Certificates;
 use crate::agent::engine::Server;
 use crate::agent::fence::forward_lease;
+use crate::agent::flushed::record_flushed;
 use crate::agent::host::AgentHost;
 use crate::agent::mysql::Mirroring;
 use crate::agent::postgres::{Growing, Tries};
@@ -130,6 +131,10 @@ pub(crate) struct Member {
     pub(crate) storage_full: bool,
     pub(crate) data: DataWatch,
     quota: Option<Quota>,
+    /// The tasks that record the flushed position and scrub the data, while the engine runs.
+    checks: JoinSet<()>,
+    /// The folder's marker, as it was last read while the engine ran.
+    pub(crate) known_marker: Option<MemberMarker>,
     pub(crate) sync: SyncWatch,
     /// Tracks whether a standby or replica has a replication stream.
     pub(crate) stream: StreamWatch,
@@ -196,6 +201,8 @@ impl Member {
             storage_full: false,
             data: DataWatch::default(),
             quota: None,
+            checks: JoinSet::new(),
+            known_marker: None,
             sync: SyncWatch::default(),
             stream: StreamWatch::default(),
             backlog: Backlog::default(),
@@ -233,6 +240,12 @@ impl Member {
         self.restarts_as = Some("its database engine had ended");
         self.crashed = matches!(exit, ExitKind::Crashed { .. } | ExitKind::NoSpace(_));
         self.storage_full |= matches!(exit, ExitKind::NoSpace(_));
+        // InnoDB ends itself when it reads a bad page.
+        if matches!(exit, ExitKind::Crashed { .. })
+            && let Err(error) = self.paths.ask_for(Request::Scrub, &self.host.account)
+        {
+            tracing::warn!(%error, "a copy whose engine has crashed waits for its routine scrub");
+        }
         self.drop_engine();
     }
 
@@ -244,10 +257,27 @@ impl Member {
         let server = engine.server.clone();
         let space = self.data.temporary_space.subscribe();
         self.quota = Some(Quota::start(&self.host, &self.resource_id, server, space));
+        self.start_checks(engine.server.clone());
         self.engine = Some(engine);
         self.crashed = false;
         self.storage_full = false;
         self.stream.started();
+    }
+
+    fn start_checks(&mut self, server: Server) {
+        let host = self.host.clone();
+        match self.paths.open_flushed() {
+            Ok(file) => {
+                self.checks
+                    .spawn(async move { record_flushed(&host, &server, file).await });
+            }
+            Err(error) => {
+                tracing::warn!(%error, "the flushed position is not recorded until the engine restarts")
+            }
+        }
+        let scrubbed = Member::new(self.host.clone(), &self.resource_id, self.paths.clone());
+        self.checks
+            .spawn(async move { scrubbed.keep_scrubbing().await });
     }
 
     /// Clears the member's state that belongs to its database server, after that server has exited.
@@ -255,6 +285,8 @@ impl Member {
         self.host.servers().remove(&self.resource_id);
         self.engine = None;
         self.quota = None;
+        self.checks = JoinSet::new();
+        self.known_marker = None;
         self.taking = None;
         self.snapshot_turn = None;
         self.analyzing = None;
@@ -267,6 +299,7 @@ impl Member {
         let urgent = (report.engine, report.epoch) != (old.engine, old.epoch)
             || report.detail.is_some() != old.detail.is_some()
             || report.takeover != old.takeover
+            || report.data.is_damaged != old.data.is_damaged
             || report.data.reads_only != old.data.reads_only;
         let bytes = serde_json::to_vec(&report).expect("reports are plain data");
         self.host

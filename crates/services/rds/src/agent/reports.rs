@@ -6,7 +6,6 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 
 use quorate_base::NodeId;
-use quorate_control::NodeRecord;
 use quorate_region::transport::{Requester, Router};
 
 use crate::agent::driver::StepError;
@@ -33,17 +32,8 @@ impl AgentHost {
         key: &str,
         within: Duration,
     ) -> Result<T, StepError> {
-        let failed = |why: String| StepError::Host(format!("no report of node {node}: {why}"));
-        let known = self.catalog.view().read::<NodeRecord>(node.as_str())?;
-        let address = known
-            .ok_or_else(|| failed(String::from("it has left the region")))?
-            .record
-            .address;
-        let report: Vec<u8> = self
-            .caller
-            .call(node, address, METHOD, &key, within)
-            .await
-            .map_err(|e| failed(e.to_string()))?;
-        serde_json::from_slice(&report).map_err(|e| failed(e.to_string()))
+        let report: Vec<u8> = self.call(node, METHOD, &key, within).await?;
+        serde_json::from_slice(&report)
+            .map_err(|error| StepError::Host(format!("no report of node {node}: {error}")))
     }
 }

@@ -24,6 +24,8 @@ impl AgentHost {
         crate::agent::logs::route(self, router);
         crate::agent::reports::route(self, router);
         crate::agent::log_check::route(self, router);
+        crate::agent::copies::route(self, router);
+        crate::agent::scrub::route(self, router);
     }
 
     fn copy_folder(&self, resource_id: &str) -> PathBuf {
@@ -73,6 +75,7 @@ pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
         () = drive_all(host.catalog.view(), host.lease.polling(), key_of::<Instance>(""), &stop, here, member) => {}
         () = crate::agent::logs::keep(&host) => {}
         () = run_trials(&host) => {}
+        () = crate::agent::hang::watch_engines(&host) => {}
         () = crate::agent::cutover::run(&host) => {}
         () = crate::agent::inquiry::answer_inquiries(&host) => {}
     }

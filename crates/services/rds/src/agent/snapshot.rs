@@ -44,6 +44,15 @@ pub(crate) enum SnapshotError {
     Ended(#[from] tokio::task::JoinError),
 }
 
+impl SnapshotError {
+    /// Whether the engine's tool, or our own check, has met a bad page.
+    fn names_damage(&self) -> bool {
+        let text = self.to_string().to_lowercase();
+        matches!(self, SnapshotError::Engine(_))
+            && (text.contains("checksum") || text.contains("corrupt"))
+    }
+}
+
 /// The task that takes a snapshot. It is cancelled when dropped.
 pub(crate) struct Taking {
     id: String,
@@ -70,6 +79,9 @@ impl Member {
             }
             let taken = (&mut taking.task).await.unwrap_or_else(|e| Err(e.into()));
             self.paths.discard_image()?;
+            if taken.as_ref().is_err_and(SnapshotError::names_damage) {
+                self.scrub_all_copies(assignment)?;
+            }
             let wait = taken.as_ref().ok().and_then(|taken| taken.wait);
             let object = taken.map(|taken| taken.object);
             self.note_taken(&taking.id, &taking.resource_id, object)
@@ -127,7 +139,10 @@ impl Member {
         let streams = in_packs && server.streams_snapshot(self, snapshot)?;
         let image = match streams {
             true => self.paths.prepare_passage(&self.host.account)?,
-            false => self.paths.prepare_image(&self.host.account)?,
+            false => {
+                self.make_space_for_copy()?;
+                self.paths.prepare_image(&self.host.account)?
+            }
         };
         // Read the continuous backup's log position before the copy begins: earlier log is not needed.
         let backup = self.host.catalog.view().read(&self.resource_id);

@@ -173,6 +173,15 @@ impl Member {
         if !is_final || is_full || !self.speaks_for(&assignment) {
             return;
         }
+        if matches!(error, StepError::Engine(_)) && assignment.instance().source.is_none() {
+            match self.yield_to_other_copy(&assignment, &error.reason()).await {
+                Ok(true) => return self.starts.came_up(),
+                Ok(false) => {}
+                Err(e) => {
+                    tracing::warn!(instance = %assignment.id(), error = %e, "no other copy takes over")
+                }
+            }
+        }
         let message = format!("The DB instance does not start: {}", error.reason());
         let event = Some((message.as_str(), EventCategory::Failure));
         if let Err(e) = self

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::Progress;
-use quorate_engines::{MemberRole, StopMode};
+use quorate_disposal::Disposal;
+use quorate_engines::{EngineError, MemberRole, Request, StopMode};
 use quorate_postgres::Upstream;
 
 use crate::agent::assignment::Assignment;
@@ -14,7 +15,7 @@ use crate::agent::member::Member;
 use crate::agent::starts::Start;
 use crate::agent::sync::StandbyIncarnation;
 use crate::decide::lifecycle::may_forget_copies;
-use crate::decide::member::{MemberFacts, MemberStep, UpstreamFacts};
+use crate::decide::member::{CopyFacts, MemberFacts, MemberStep, UpstreamFacts};
 use crate::model::{
     Desired, EngineState, EventCategory, Instance, MemberReport, MemberState, Order, Takeover,
 };
@@ -32,6 +33,17 @@ impl Member {
     ) -> Result<Progress, StepError> {
         if self.pause_follower(assignment, facts, &step).await? {
             return Ok(Progress::Waiting);
+        }
+        let is_kept = matches!(facts.copy, CopyFacts::Led(_) | CopyFacts::Followed(_));
+        let follows = facts.upstream.is_some() && facts.desired == Desired::Running;
+        if follows && is_kept && !facts.behind && self.paths.is_asked_for(Request::Rebuild) {
+            return self
+                .begin_rebuild(assignment)
+                .await
+                .map(|()| Progress::Done);
+        }
+        if self.recovers_short(assignment, facts, &step).await? {
+            return Ok(Progress::Done);
         }
         let engine = assignment.engine();
         match step {
@@ -122,9 +134,11 @@ impl Member {
             // Keep this former member's data until the standby that replaces it is fully built.
             return Ok(Progress::Waiting);
         }
-        tracing::info!(resource = %self.resource_id, "this copy is no longer needed: it is removed");
+        tracing::info!(resource = %self.resource_id, "this copy is no longer needed: it is retired");
         self.fresh = None;
-        self.paths.remove_all()?;
+        // A record that is missing does not show that the user has deleted it: the catalog may have gone back.
+        self.paths
+            .remove_all(&self.replaced("the catalog no longer placed it on this node"))?;
         self.host
             .lease
             .observe(&MemberReport::key(&self.resource_id), None);
@@ -187,10 +201,12 @@ impl Member {
         self.fresh = None;
         self.kill_engine().await;
         if facts.desired != Desired::Deleted {
-            self.paths.remove_data()?;
+            self.paths.remove_data(&self.replaced_at_creation())?;
             return Ok(Progress::Done);
         }
-        self.paths.remove_all()?;
+        self.paths.remove_all(&Disposal::UserAsked)?;
+        let deleted = self.host.retired().delete_all_of(&self.owner());
+        deleted.map_err(EngineError::io("remove the retired copies"))?;
         let node = self.host.config.node.clone();
         assignment
             .change(&self.host, None, |instance| {
@@ -212,7 +228,7 @@ impl Member {
         self.set_state(assignment, MemberState::Building, None)
             .await?;
         self.prepare_folder()?;
-        self.paths.remove_data()?;
+        self.paths.remove_data(&self.replaced_at_creation())?;
         match &assignment.instance().restore {
             Some(restore) => self.lay_down(assignment, restore).await?,
             None => assignment.engine().make_files(self, assignment).await?,
@@ -270,9 +286,6 @@ impl Member {
         assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<(), StepError> {
-        if self.mark_if_behind(assignment).await? {
-            return Ok(());
-        }
         // Start a primary only on the newest record, after fencing catalog writes still in flight from before this node restarted.
         // A delayed in-sync declaration must not apply to an engine that does not wait for its standby.
         if assignment

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use quorate_engines::EngineError;
+use quorate_engines::{EngineError, Request};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::disk::disk_of;
@@ -233,6 +233,7 @@ impl Member {
             free_bytes: self.data.free_bytes,
             grown_bytes: self.data.grown_bytes,
             reads_only: leader.map_or(self.data.reads_only(), |engine| engine.reads_only),
+            is_damaged: self.paths.is_asked_for(Request::Rebuild),
         }
     }
 }

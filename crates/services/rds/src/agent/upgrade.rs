@@ -102,6 +102,7 @@ impl Member {
         server: Server,
     ) -> Result<(), StepError> {
         tracing::info!(instance = %assignment.id(), to = wanted.to, "an upgrade is checked");
+        self.make_space_for_copy()?;
         let place = self.paths.prepare_upgrade(&self.host.account)?;
         self.prepare_place(&place)?;
         let tool = server.upgrade_tool(self, assignment, wanted, &place)?;
@@ -241,7 +242,11 @@ impl Member {
             return Ok(self.paths.discard_upgrade()?);
         }
         let incarnation = topology.members[node].incarnation.to_string();
-        if self.paths.take_upgrade(&incarnation, &self.host.account)? {
+        let old = self.replaced("an upgrade to another major version replaced it");
+        if self
+            .paths
+            .take_upgrade(&incarnation, &old, &self.host.account)?
+        {
             tracing::info!(resource = %self.resource_id, "the upgraded copy has replaced the member's data");
             self.upgrading = None;
             self.starts.came_up();

@@ -20,7 +20,8 @@ use crate::decide::failover::{FailoverDecision, FailoverFacts, decide_failover};
 use crate::decide::lifecycle::{StatusFacts, decide_status};
 use crate::events::instance_event;
 use crate::model::{
-    Desired, EventCategory, Instance, MemberState, Order, Secret, SnapshotStatus, Status,
+    Desired, EventCategory, Instance, MemberReport, MemberState, Order, Secret, SnapshotStatus,
+    Status,
 };
 use crate::offerings::version_notice;
 use crate::parameters::parameters_in_force;
@@ -143,7 +144,8 @@ fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         standby_alive: topology
             .standby()
             .is_some_and(|(node, _)| world.roster.is_alive(node)),
-        only_standby_has_space: only_standby_has_space(world, instance),
+        only_standby_has_space: is_only_of_primary(world, instance, |it| it.storage_full),
+        only_standby_is_intact: is_only_of_primary(world, instance, |it| it.data.is_damaged),
         only_standby_stays: world.roster.leaves(primary)
             && topology
                 .standby()
@@ -256,14 +258,18 @@ fn awaits_replay(world: &World, instance: &Instance) -> bool {
     })
 }
 
-/// Whether the primary's disk is full while the standby's has space. False if a report is missing.
-fn only_standby_has_space(world: &World, instance: &Instance) -> bool {
-    let is_full = |node: &NodeId| Some(world.report(node, &instance.resource_id)?.storage_full);
+/// Whether the primary reports a fault that the standby does not have. False if a report is missing.
+fn is_only_of_primary(
+    world: &World,
+    instance: &Instance,
+    fault: fn(&MemberReport) -> bool,
+) -> bool {
+    let has_it = |node: &NodeId| Some(fault(&world.report(node, &instance.resource_id)?));
     let topology = &instance.topology;
     let (Some(primary), Some((standby, _))) = (&topology.primary, topology.standby()) else {
         return false;
     };
-    is_full(primary) == Some(true) && is_full(standby) == Some(false)
+    has_it(primary) == Some(true) && has_it(standby) == Some(false)
 }
 
 /// Plans a read replica's promotion to a standalone instance. Its agent promotes the engine once the record has no source.

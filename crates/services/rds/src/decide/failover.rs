@@ -24,6 +24,8 @@ pub struct FailoverFacts<'a> {
     pub standby_alive: bool,
     /// Whether the primary's disk is full while the standby's has space.
     pub only_standby_has_space: bool,
+    /// Whether a scrub has found the primary's copy damaged, and the standby's is not known to be.
+    pub only_standby_is_intact: bool,
     /// Whether the primary's node is being decommissioned, and the standby's is not.
     pub only_standby_stays: bool,
 }
@@ -54,6 +56,7 @@ pub fn decide_failover(facts: &FailoverFacts<'_>) -> FailoverDecision {
         primary_alive,
         standby_alive,
         only_standby_has_space,
+        only_standby_is_intact,
         only_standby_stays,
     } = facts;
     if *desired != Desired::Running || topology.primary.is_none() {
@@ -77,6 +80,8 @@ pub fn decide_failover(facts: &FailoverFacts<'_>) -> FailoverDecision {
         Some("the standby runs with the new class or version")
     } else if *only_standby_has_space && topology.is_serving() {
         Some("the primary has no storage left")
+    } else if *only_standby_is_intact && topology.is_serving() {
+        Some("the primary's copy is damaged")
     } else if *only_standby_stays && topology.is_serving() {
         Some("the primary's node is leaving the region")
     } else {
@@ -136,6 +141,7 @@ mod tests {
             primary_alive,
             standby_alive,
             only_standby_has_space: false,
+            only_standby_is_intact: false,
             only_standby_stays: false,
         })
     }
@@ -206,6 +212,7 @@ mod tests {
                 primary_alive: true,
                 standby_alive: true,
                 only_standby_has_space: false,
+                only_standby_is_intact: false,
                 only_standby_stays: true,
             };
             let promotes = matches!(decide_failover(&facts), FailoverDecision::Promote { .. });
@@ -241,6 +248,7 @@ mod tests {
                 primary_alive: true,
                 standby_alive,
                 only_standby_has_space: false,
+                only_standby_is_intact: false,
                 only_standby_stays: false,
             });
             let promotes = matches!(decision, FailoverDecision::Promote { .. });

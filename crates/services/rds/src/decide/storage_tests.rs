@@ -46,7 +46,7 @@ fn decide(instance: &Instance, bytes: u64, grown_bytes: u64) -> Option<StorageSt
         log_bytes: None,
         free_bytes: None,
         grown_bytes,
-        reads_only: false,
+        ..DataReport::default()
     };
     decide_storage(instance, data, GIB, GrowthRules::default(), NOW)
 }

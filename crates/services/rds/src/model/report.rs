@@ -53,6 +53,9 @@ pub struct DataReport {
     pub grown_bytes: u64,
     /// Whether clients are read-only, because the storage is full.
     pub reads_only: bool,
+    /// Whether the data is to be replaced by a fresh copy, as a scrub has found it damaged.
+    #[serde(default)]
+    pub is_damaged: bool,
 }
 
 /// The state of a member's engine.

@@ -49,12 +49,18 @@ impl Topology {
         }
     }
 
+    /// The former primary during a failover, unless it is behind. It has all commits until its successor serves.
+    #[must_use]
+    pub fn intact_predecessor(&self) -> Option<&NodeId> {
+        let from = &self.failover.as_ref()?.from;
+        self.members.get(from)?.behind.is_none().then_some(from)
+    }
+
     /// The former primary, if its successor was found to have lost commits before it served.
     #[must_use]
     pub fn better_predecessor(&self) -> Option<&NodeId> {
-        let from = &self.failover.as_ref()?.from;
-        let is_intact = self.members.get(from)?.behind.is_none();
-        (self.is_primary_behind() && is_intact).then_some(from)
+        self.intact_predecessor()
+            .filter(|_| self.is_primary_behind())
     }
 
     /// Makes this node the primary at the next epoch, with its data as it is. No other member can be rewound to it safely, so all
@@ -62,6 +68,7 @@ impl Topology {
     pub fn resume_with(&mut self, node: &NodeId, now: UnixMillis) {
         self.primary = Some(node.clone());
         self.second.take_if(|second| second == node);
+        self.successor.take_if(|successor| successor == node);
         self.epoch = self.epoch.next();
         self.resumes = true;
         self.in_sync = false;

@@ -81,7 +81,7 @@ pub struct Member {
 pub enum Behind {
     /// The node's disk was rolled back, as by restoring a disk image, to a state before this stamp was written to it.
     Disk(DiskStamp),
-    /// The member's WAL or binlog ends before the standby's, or before the archived log.
+    /// The member's log ends before what it had acknowledged, or its files are damaged otherwise.
     Log,
 }
 

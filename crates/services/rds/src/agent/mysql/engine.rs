@@ -4,15 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use quorate_backup::LogRun;
 use quorate_control::Progress;
 use quorate_engines::trial::TrialBench;
 use quorate_engines::{
     Checksums, Comparison, EngineAccount, EngineError, LogPlace, MemberPaths, SettingInfo,
     UpgradeTool,
 };
+use quorate_integrity::{InnodbPages, LogScan, PageFormat};
 use quorate_mysql::{
     MysqlPaths, MysqlUpgradeTool, RunningMysql, admin_password, check_data, describe_mysql,
-    last_transaction, log_ends_before,
+    last_transaction, log_ends_before, scan_logs,
 };
 
 use crate::agent::assignment::Assignment;
@@ -27,7 +29,7 @@ use crate::agent::snapshot::SnapshotError;
 use crate::agent::starts::{START_TIMEOUT, Start};
 use crate::agent::taking::{Source, Wanted};
 use crate::decide::member::{MemberFacts, UpstreamFacts};
-use crate::model::{MajorUpgrade, RestoreLog, Snapshot};
+use crate::model::{LogOffset, MajorUpgrade, RestoreLog, Snapshot};
 
 pub(crate) struct Mysql;
 
@@ -65,10 +67,39 @@ impl InstanceEngine for Mysql {
         Ok(true)
     }
 
+    async fn scan_log(
+        &self,
+        member: &Member,
+        _assignment: &Assignment,
+    ) -> Result<Option<LogScan>, StepError> {
+        let data = member.mysql_paths()?.data();
+        read_log(move || scan_logs(&data)).await
+    }
+
+    async fn mend_log(
+        &self,
+        _member: &Member,
+        _assignment: &Assignment,
+        _archived: &[LogRun<LogOffset>],
+        _from: u64,
+    ) -> Result<bool, StepError> {
+        // The archive has the binary log, and not InnoDB's redo log.
+        Ok(false)
+    }
+
+    async fn page_format(
+        &self,
+        _member: &Member,
+        _assignment: &Assignment,
+    ) -> Result<Option<&'static dyn PageFormat>, StepError> {
+        Ok(Some(&InnodbPages))
+    }
+
     async fn log_end(
         &self,
         member: &Member,
         assignment: &Assignment,
+        _scan: Option<LogScan>,
     ) -> Result<Option<LogEnd>, StepError> {
         let Some(primary) = &assignment.instance().topology.primary else {
             return Ok(None);
@@ -84,6 +115,7 @@ impl InstanceEngine for Mysql {
         &self,
         member: &Member,
         assignment: &Assignment,
+        _scan: Option<LogScan>,
         archived: &LogPlace,
     ) -> Result<bool, StepError> {
         let own = assignment.instance().copy_name(&member.host.config.node);

@@ -8,12 +8,13 @@ use quorate_control::Progress;
 use quorate_engines::{EngineError, MemberMarker, MemberRole, StopMode};
 use quorate_mysql::{
     FollowState, FollowerError, RunningMysql, Source, UNREPEATABLE, apply_received, apply_rest,
-    differs_from_source, follow, follow_state, keep_applying, keep_configuration, keep_logs,
-    keep_own_accounts, resume_receiving, stand_alone, undo_unanswered,
+    differs_from_source, follow, follow_state, keep_applying, keep_configuration, keep_last_log,
+    keep_logs, keep_own_accounts, resume_receiving, stand_alone, undo_unanswered,
 };
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
+use crate::agent::log_check::read_log;
 use crate::agent::member::Member;
 use crate::agent::sync::SyncWatch;
 use crate::decide::member::{MemberFacts, UpstreamFacts};
@@ -35,6 +36,12 @@ impl Member {
         to: &UpstreamFacts,
     ) -> Result<(), StepError> {
         self.end_engine(StopMode::Fast).await;
+        let paths = self.mysql_paths()?;
+        let undone = self.replaced(format!(
+            "its return at epoch {} may cut this end of its log",
+            to.lineage.epoch
+        ));
+        read_log(move || keep_last_log(&paths, &undone)).await?;
         if assignment.instance().program() == Program::Mysql
             && let Err(error) = undo_unanswered(&self.mysql_paths()?, to.address).await
         {
@@ -46,7 +53,9 @@ impl Member {
                 // Rebuild the former primary's data, because only row changes can be rolled back. That is safe: the current primary
                 // has every acknowledged commit.
                 tracing::warn!(instance = %assignment.id(), %error, "a copy cannot be resynchronized: it is rebuilt");
-                Ok(self.paths.remove_data()?)
+                Ok(self
+                    .paths
+                    .remove_data(&self.replaced("it could not follow the new primary"))?)
             }
             Ok(()) => Ok(self.mark(assignment, &to.lineage, MemberRole::Standby)?),
             Err(error) => Err(error),
@@ -332,6 +341,14 @@ impl Member {
         if was_standby && cannot_apply(follow_state(server).await?) {
             // This standby lacks commits that were acknowledged to clients.
             let why = "it cannot apply what it has received: see its log";
+            if assignment
+                .instance()
+                .topology
+                .intact_predecessor()
+                .is_some()
+            {
+                return self.give_up_copy(assignment, false, why).await;
+            }
             return Err(StepError::Host(why.to_owned()));
         }
         let mirror = self.complete_mirror(assignment, server).await;

@@ -6,6 +6,7 @@ use quorate_engines::{MemberMarker, MemberRole, StopMode};
 use quorate_mysql::{MysqlPaths, apply_received, number_log_apart};
 
 use crate::agent::assignment::Assignment;
+use crate::agent::disposal::FRESH_COPY;
 use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::decide::member::UpstreamFacts;
@@ -110,7 +111,7 @@ impl Member {
             MemberRole::Standby
         };
         if !replaces {
-            self.paths.take_image()?;
+            self.paths.take_image(&self.replaced(FRESH_COPY))?;
             return Ok(self.mark(assignment, &from.lineage, role)?);
         }
         // The standby or replica stops here to get new data. From then on, no commit of the primary relies on its old data.
@@ -118,7 +119,7 @@ impl Member {
         let Some(incarnation) = self.begin_incarnation(assignment).await? else {
             return Ok(self.paths.discard_image()?);
         };
-        self.paths.take_image()?;
+        self.paths.take_image(&self.replaced(FRESH_COPY))?;
         let marker = MemberMarker {
             resource: from.lineage.resource_id.clone(),
             incarnation: incarnation.to_string(),

@@ -1,10 +1,12 @@
 //! Copies a MySQL or MariaDB server's data for a snapshot. The server is paused if that is brief, or if no online method exists.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use quorate_base::UnixMillis;
 use quorate_engines::{EngineError, truncate_gradually};
+use quorate_integrity::{InnodbPages, Scrubber};
 use quorate_mysql::{CopyPlace, Pausing, RunningMysql, admin_password};
 use tokio::task::spawn_blocking;
 
@@ -64,6 +66,8 @@ impl Source for MysqlSource {
         let (object, wait) = match pausing {
             Some(pausing) => {
                 let wait = server.copy(to, pausing).await?;
+                let data = attempt.place.data();
+                spawn_blocking(move || verify_pages(&data)).await??;
                 (attempt.store_folder().await?, wait)
             }
             None => (attempt.store_stream(&server, to).await?, None),
@@ -73,6 +77,25 @@ impl Source for MysqlSource {
         worn.map_err(EngineError::io("free the space of the copy"))?;
         Ok(Taken { object, wait })
     }
+}
+
+/// Fails if a copy has a bad page. Only mariadb-backup checks that itself. Blocks.
+fn verify_pages(data: &Path) -> Result<(), EngineError> {
+    let scrubber = Scrubber {
+        format: &InnodbPages,
+        data,
+        bytes_per_s: u64::MAX,
+        is_cancelled: &|| false,
+    };
+    let report = scrubber
+        .scrub()
+        .map_err(EngineError::io("verify the copy"))?;
+    report.bad.first().map_or(Ok(()), |bad| {
+        Err(EngineError::DataUnusable {
+            data: data.to_owned(),
+            why: bad.to_string(),
+        })
+    })
 }
 
 impl Attempt {

@@ -4,15 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use quorate_backup::LogRun;
 use quorate_control::Progress;
 use quorate_engines::trial::TrialBench;
 use quorate_engines::{
     Checksums, Comparison, DataState, EngineAccount, EngineError, LogPlace, MemberPaths,
     SettingInfo, UpgradeTool, WalPlace,
 };
+use quorate_integrity::{LogScan, PageFormat, PostgresPages};
 use quorate_postgres::{
     PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, check_data, describe_postgres,
-    renew_roles, waits_from_start,
+    renew_roles, scan_wal, waits_from_start,
 };
 
 use crate::agent::assignment::Assignment;
@@ -28,7 +30,7 @@ use crate::agent::snapshot::{SnapshotError, is_last_attempt};
 use crate::agent::starts::{START_TIMEOUT, Start};
 use crate::agent::taking::{Source, Wanted};
 use crate::decide::member::{MemberFacts, UpstreamFacts};
-use crate::model::{MajorUpgrade, RestoreLog, Snapshot};
+use crate::model::{LogOffset, MajorUpgrade, RestoreLog, Snapshot};
 
 pub(crate) struct Postgres;
 
@@ -74,29 +76,64 @@ impl InstanceEngine for Postgres {
         Ok(waits_from_start(host.install.version()))
     }
 
+    async fn scan_log(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<Option<LogScan>, StepError> {
+        let control = member.tools(assignment)?.controldata().await?;
+        let data = member.paths.data();
+        read_log(move || scan_wal(&data, &control, control.redo)).await
+    }
+
+    async fn mend_log(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        archived: &[LogRun<LogOffset>],
+        from: u64,
+    ) -> Result<bool, StepError> {
+        member.mend_wal(assignment, archived, from).await
+    }
+
+    async fn page_format(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<Option<&'static dyn PageFormat>, StepError> {
+        let control = member.tools(assignment)?.controldata().await?;
+        Ok(control.has_checksums.then_some(&PostgresPages))
+    }
+
     async fn log_end(
         &self,
         member: &Member,
         assignment: &Assignment,
+        scan: Option<LogScan>,
     ) -> Result<Option<LogEnd>, StepError> {
-        Ok(wal_end(member, assignment)
-            .await?
-            .map(|end| LogEnd(end.position.0)))
+        Ok(match scan {
+            Some(scan) => Some(LogEnd(scan.end)),
+            None => wal_end(member, assignment)
+                .await?
+                .map(|end| LogEnd(end.position.0)),
+        })
     }
 
     async fn ends_before(
         &self,
         member: &Member,
         assignment: &Assignment,
+        scan: Option<LogScan>,
         archived: &LogPlace,
     ) -> Result<bool, StepError> {
         let LogPlace::Postgres(archived) = archived else {
             return Ok(false);
         };
         let end = wal_end(member, assignment).await?;
-        Ok(end.is_some_and(|end| {
-            (end.timeline, end.position) < (archived.timeline, archived.position)
-        }))
+        Ok(scan.is_some_and(|scan| scan.end < archived.position.0)
+            || end.is_some_and(|end| {
+                (end.timeline, end.position) < (archived.timeline, archived.position)
+            }))
     }
 
     async fn launch(

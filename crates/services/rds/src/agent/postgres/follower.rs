@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_control::Progress;
-use quorate_engines::{MemberRole, StopMode};
-use quorate_postgres::{RewindOutcome, RunningPostgres, SlotRetention, SlotTakeover};
+use quorate_engines::{EngineError, MemberRole, StopMode, WalPosition};
+use quorate_postgres::{RewindOutcome, RunningPostgres, SlotRetention, SlotTakeover, scan_wal};
 use tokio::net::TcpStream;
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
+use crate::agent::log_check::read_log;
 use crate::agent::member::Member;
 use crate::agent::postgres::Tries;
 use crate::agent::postgres::leader::keep_slots;
@@ -247,7 +248,14 @@ impl Member {
             Some(upstream.clone()),
             None,
         );
-        let outcome = self.tools(assignment)?.rewind(&upstream, &config).await?;
+        let undone = self.replaced(format!(
+            "a rewind to epoch {} undid this end of its log",
+            to.lineage.epoch
+        ));
+        let outcome = self
+            .tools(assignment)?
+            .rewind(&upstream, &config, &undone)
+            .await?;
         tracing::info!(instance = %assignment.id(), ?outcome, "realigned");
         match outcome {
             RewindOutcome::Rewound | RewindOutcome::NotNeeded => {
@@ -262,12 +270,48 @@ impl Member {
         Ok(())
     }
 
+    /// How far the server has received, if damage keeps it from replaying that. A promotion would end its log at the damage.
+    async fn unreplayable(
+        &self,
+        assignment: &Assignment,
+        server: &RunningPostgres,
+    ) -> Result<Option<WalPosition>, StepError> {
+        let wal = server.flushed_wal().await?;
+        let waiting = wal
+            .replayed
+            .zip(wal.flushed)
+            .filter(|(replayed, flushed)| replayed < flushed);
+        let Some((replayed, flushed)) = waiting else {
+            return Ok(None);
+        };
+        let control = self.tools(assignment)?.controldata().await?;
+        let data = self.paths.data();
+        let scan = read_log(move || scan_wal(&data, &control, replayed)).await?;
+        let Some(scan) = scan.filter(|scan| scan.end < flushed.0) else {
+            return Ok(None);
+        };
+        // The server may have replayed further meanwhile, and removed the files.
+        let replayed = server.flushed_wal().await?.replayed;
+        Ok(replayed
+            .is_some_and(|at| at.0 <= scan.end)
+            .then_some(flushed))
+    }
+
     pub(super) async fn promote_postgres(
         &mut self,
         assignment: &Assignment,
         facts: &MemberFacts,
         server: &RunningPostgres,
     ) -> Result<(), StepError> {
+        if let Some(flushed) = self.unreplayable(assignment, server).await? {
+            // The check before the next start then mends the log, or hands back to the former primary.
+            self.kill_engine().await;
+            let recorded = self
+                .paths
+                .open_flushed()
+                .and_then(|file| file.write(flushed.0));
+            return Ok(recorded.map_err(EngineError::io("record the log's position"))?);
+        }
         let Some(engine) = self.engine.as_mut() else {
             return Ok(());
         };

@@ -13,6 +13,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::agent::assignment::Assignment;
+use crate::agent::disposal::FRESH_COPY;
 use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::decide::member::{Lineage, UpstreamFacts};
@@ -102,6 +103,7 @@ impl Member {
         version: &str,
     ) -> Result<(), StepError> {
         self.prepare_folder()?;
+        self.make_space_for_copy()?;
         let paths = self.paths.prepare_fresh(&self.host.account)?;
         let mut upstream = self.upstream(assignment.instance(), from);
         if self.engine.is_some() {
@@ -155,7 +157,8 @@ impl Member {
             role: MemberRole::Standby,
         };
         marker.write(&fresh.paths, &self.host.account)?;
-        self.paths.take_fresh(&self.host.account)?;
+        self.paths
+            .take_fresh(&self.replaced(FRESH_COPY), &self.host.account)?;
         self.tries = Tries::default();
         self.starts.came_up();
         tracing::info!(instance = %assignment.id(), "a fresh copy has replaced the member's data");

@@ -7,6 +7,7 @@ mod fresh;
 mod installs;
 mod leader;
 mod logical_slots;
+mod mend;
 mod replica_upgrade;
 mod snapshot;
 mod start;

@@ -1,0 +1,150 @@
+//! What a node has seen of a member's data, and what is still to be done to it. These files lie beside the data folder, so they
+//! outlast its damage.
+//!
+//! ```text
+//!   ROOT/flushed           a position up to which the engine's log was on this disk, and a checksum
+//!   ROOT/scrub.json        the last scrub
+//!   ROOT/scrub-wanted      there until a scrub has ended
+//!   ROOT/rebuild-wanted    there until the data is replaced
+//! ```
+//!
+//! Invariant: the position is written only after the engine has reported it as flushed, and removed before the log may go back.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::PathBuf;
+
+use super::paths::MemberPaths;
+use crate::account::EngineAccount;
+use crate::durable;
+use crate::error::EngineError;
+use crate::folder::fnv1a;
+
+const FORMAT: &str = "quorate-flushed 1";
+
+/// Something that is to be done to a member's data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Request {
+    /// Verify its checksums now.
+    Scrub,
+    /// Replace it with a fresh copy.
+    Rebuild,
+}
+
+/// The open file of a member's flushed position. Once the file is removed, a late write has no effect.
+#[derive(Debug)]
+pub struct FlushedPosition(File);
+
+impl FlushedPosition {
+    /// Overwrites one sector in place: that is atomic, and works on a full disk. Blocks.
+    ///
+    /// # Errors
+    /// Any file system error.
+    pub fn write(&self, position: u64) -> io::Result<()> {
+        self.0.write_all_at(line(position).as_bytes(), 0)?;
+        self.0.sync_data()
+    }
+}
+
+fn line(position: u64) -> String {
+    let checksum = fnv1a(&position.to_be_bytes());
+    format!("{FORMAT} {position:020} {checksum:016x}\n")
+}
+
+impl MemberPaths {
+    fn flushed(&self) -> PathBuf {
+        self.root().join("flushed")
+    }
+
+    /// The record of the last scrub of the present data.
+    #[must_use]
+    pub fn last_scrub(&self) -> PathBuf {
+        self.root().join("scrub.json")
+    }
+
+    fn request(&self, request: Request) -> PathBuf {
+        self.root().join(match request {
+            Request::Scrub => "scrub-wanted",
+            Request::Rebuild => "rebuild-wanted",
+        })
+    }
+
+    /// Opens the file of the flushed position, for a server that has just started.
+    ///
+    /// # Errors
+    /// Any file system error.
+    pub fn open_flushed(&self) -> io::Result<FlushedPosition> {
+        let mut options = File::options();
+        options.write(true).create(true).mode(0o600);
+        let file = options
+            .custom_flags(nix::libc::O_NOFOLLOW)
+            .open(self.flushed());
+        file.map(FlushedPosition)
+    }
+
+    /// The position that the log is known to have reached. A file that is missing or damaged proves nothing.
+    #[must_use]
+    pub fn flushed_position(&self) -> Option<u64> {
+        let text = fs::read_to_string(self.flushed()).ok()?;
+        let position = text.split(' ').nth(2)?.parse().ok()?;
+        (text == line(position)).then_some(position)
+    }
+
+    /// Forgets the flushed position, because the log is about to go back, or its loss is on record.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn forget_flushed(&self) -> Result<(), EngineError> {
+        durable::remove(&self.flushed()).map_err(EngineError::io("forget the log's position"))
+    }
+
+    /// Forgets what held only for data that is gone.
+    pub(super) fn forget_observations(&self) -> Result<(), EngineError> {
+        self.forget_flushed()?;
+        durable::remove(&self.last_scrub()).map_err(EngineError::io("forget the last scrub"))?;
+        self.withdraw(Request::Rebuild)
+    }
+
+    /// Records a request.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn ask_for(&self, request: Request, account: &EngineAccount) -> Result<(), EngineError> {
+        account.write_private(&self.request(request), "")
+    }
+
+    /// Whether a request is pending.
+    #[must_use]
+    pub fn is_asked_for(&self, request: Request) -> bool {
+        self.request(request).exists()
+    }
+
+    /// Removes a request.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn withdraw(&self, request: Request) -> Result<(), EngineError> {
+        durable::remove(&self.request(request)).map_err(EngineError::io("remove a request"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_position_counts_only_while_its_file_is_intact_and_not_forgotten() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = MemberPaths::new(root.path(), &EngineAccount::resolve(None).unwrap()).unwrap();
+        let file = paths.open_flushed().unwrap();
+        assert_eq!(paths.flushed_position(), None);
+        file.write(1_234).unwrap();
+        assert_eq!(paths.flushed_position(), Some(1_234));
+        fs::write(paths.flushed(), line(1_234).replace("1234", "9234")).unwrap();
+        assert_eq!(paths.flushed_position(), None);
+        paths.forget_flushed().unwrap();
+        file.write(1_235).unwrap();
+        assert_eq!(paths.flushed_position(), None);
+    }
+}

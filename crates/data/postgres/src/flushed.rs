@@ -1,0 +1,34 @@
+//! How far a running server's WAL is on its disk.
+
+use quorate_engines::{EngineError, WalPosition};
+
+use crate::probe::{ask, position};
+use crate::running::RunningPostgres;
+
+const PAGE_BYTES: u64 = 8_192;
+
+/// A server's positions in its WAL. Each is the end of a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FlushedWal {
+    /// How far a follower has replayed; none on a primary.
+    pub replayed: Option<WalPosition>,
+    /// How far the server has written or received, and flushed; none while that is in the middle of a record.
+    pub flushed: Option<WalPosition>,
+}
+
+impl RunningPostgres {
+    /// Asks how far the WAL is flushed.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`].
+    pub async fn flushed_wal(&self) -> Result<FlushedWal, EngineError> {
+        const QUERY: &str = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()::text END,
+            CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_flush_lsn() END::text";
+        let rows = ask(&*self.admin().await?, "ask what is flushed", QUERY, &[]).await?;
+        Ok(FlushedWal {
+            replayed: position(&rows[0], 0)?,
+            // PostgreSQL splits a record only at a page's boundary, when it writes and when it sends.
+            flushed: position(&rows[0], 1)?.filter(|at| !at.0.is_multiple_of(PAGE_BYTES)),
+        })
+    }
+}

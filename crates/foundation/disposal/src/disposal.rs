@@ -1,0 +1,145 @@
+//! The reason why a copy may go, and what becomes of it.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use crate::retired::{Owner, RetiredCopies, remove_tree};
+
+/// The name of the folder in which files are gathered before they are retired.
+const STAGING: &str = "retiring";
+
+/// Why a copy may go.
+#[derive(Debug, Clone)]
+pub enum Disposal {
+    /// The user has deleted the resource.
+    UserAsked,
+    /// The files never held an acknowledged write that exists only there: a trial, a cache of a volume, an unfinished creation.
+    Scratch,
+    /// Another copy takes this one's place. That judgement can be wrong, so the files are retired.
+    Replaced {
+        /// The node's retired copies.
+        retired: RetiredCopies,
+        /// The resource that the files belong to.
+        owner: Owner,
+        /// What replaces the copy, for the operator.
+        why: String,
+    },
+}
+
+impl Disposal {
+    /// Takes a folder away, if it exists. It is never seen half removed under its name. Blocks.
+    ///
+    /// # Errors
+    /// Any file system error: the call can be retried.
+    pub fn remove(&self, folder: &Path) -> io::Result<()> {
+        let removing = folder.with_extension("removing");
+        remove_tree(&removing)?;
+        if !folder.try_exists()? {
+            return Ok(());
+        }
+        match self {
+            Disposal::UserAsked | Disposal::Scratch => {
+                fs::rename(folder, &removing)?;
+                remove_tree(&removing)
+            }
+            Disposal::Replaced {
+                retired,
+                owner,
+                why,
+            } => retired.retire(folder, owner, why),
+        }
+    }
+
+    /// Retires copies of files that are about to be overwritten or cut, once for each reason. They are gathered below `home`, whose
+    /// encryption they keep. Blocks.
+    ///
+    /// # Errors
+    /// Any file system error: the files must then stay as they are.
+    pub fn keep_before_overwrite(&self, home: &Path, files: &[PathBuf]) -> io::Result<()> {
+        let Disposal::Replaced {
+            retired,
+            owner,
+            why,
+        } = self
+        else {
+            return Ok(());
+        };
+        let is_kept = |copy: &crate::RetiredCopy| copy.owner == *owner && copy.why == *why;
+        if files.is_empty() || retired.list()?.iter().any(is_kept) {
+            return Ok(());
+        }
+        let staging = home.join(STAGING);
+        remove_tree(&staging)?;
+        fs::create_dir(&staging)?;
+        let copied = files.iter().try_for_each(|file| copy_into(file, &staging));
+        if let Err(error) = copied.and_then(|()| File::open(&staging)?.sync_all()) {
+            remove_tree(&staging)?;
+            return match error.kind() {
+                io::ErrorKind::StorageFull => retired.note_no_space(owner, why),
+                _ => Err(error),
+            };
+        }
+        retired.retire(&staging, owner, why)
+    }
+}
+
+fn copy_into(file: &Path, folder: &Path) -> io::Result<()> {
+    // The engine owns its folder, and must not make the node read another file through a link.
+    let mut from = File::options()
+        .read(true)
+        .custom_flags(nix::libc::O_NOFOLLOW)
+        .open(file)?;
+    let mut to = File::create_new(folder.join(file.file_name().unwrap_or_default()))?;
+    io::copy(&mut from, &mut to)?;
+    to.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node_with_data() -> (tempfile::TempDir, PathBuf, RetiredCopies, Disposal) {
+        let node = tempfile::tempdir().unwrap();
+        let data = node.path().join("member/data");
+        fs::create_dir_all(&data).unwrap();
+        fs::write(data.join("log"), "commits").unwrap();
+        let retired = RetiredCopies::of_node(node.path());
+        let replaced = Disposal::Replaced {
+            retired: retired.clone(),
+            owner: Owner::Instance(String::from("db-X")),
+            why: String::from("a fresh copy"),
+        };
+        (node, data, retired, replaced)
+    }
+
+    #[test]
+    fn a_replaced_copy_is_retired_whole() {
+        let (_node, data, retired, replaced) = node_with_data();
+        replaced.remove(&data).unwrap();
+        replaced.remove(&data).unwrap();
+        let [copy] = retired.list().unwrap().try_into().unwrap();
+        assert!(!data.exists());
+        assert_eq!(fs::read(copy.files.join("log")).unwrap(), b"commits");
+    }
+
+    #[test]
+    fn what_the_user_deletes_is_gone() {
+        let (_node, data, retired, _) = node_with_data();
+        Disposal::UserAsked.remove(&data).unwrap();
+        assert_eq!(data.parent().unwrap().read_dir().unwrap().count(), 0);
+        assert_eq!(retired.list().unwrap(), []);
+    }
+
+    #[test]
+    fn a_repeated_overwrite_keeps_the_first_content() {
+        let (_node, data, retired, replaced) = node_with_data();
+        let (home, files) = (data.parent().unwrap(), [data.join("log")]);
+        replaced.keep_before_overwrite(home, &files).unwrap();
+        fs::write(&files[0], "cut").unwrap();
+        replaced.keep_before_overwrite(home, &files).unwrap();
+        let [copy] = retired.list().unwrap().try_into().unwrap();
+        assert_eq!(fs::read(copy.files.join("log")).unwrap(), b"commits");
+    }
+}

@@ -1,0 +1,290 @@
+//! A node's retired copies: data that was replaced without the user's wish, and stays for a day.
+//!
+//! ```text
+//!   NODE/retired/MILLIS/note.json    {"format":1, …}: whose files these are, and why they were replaced
+//!   NODE/retired/MILLIS/files/       the folder as it was, moved here by a rename, so encrypted as before
+//!   NODE/retired/MILLIS/gave-way     there if the files were removed early, until that is reported
+//! ```
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::UnixMillis;
+
+/// How long a retired copy stays.
+pub const RETENTION_MS: u64 = 24 * 3_600_000;
+
+const FORMAT: u32 = 1;
+const NOTE: &str = "note.json";
+const FILES: &str = "files";
+const GAVE_WAY: &str = "gave-way";
+
+/// The resource that a copy belongs to, by its resource id.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Owner {
+    /// A DB instance or a Multi-AZ DB cluster.
+    Instance(String),
+    /// A cache.
+    Cache(String),
+}
+
+/// One retired copy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RetiredCopy {
+    /// The resource that the files belong to.
+    pub owner: Owner,
+    /// What replaced the copy.
+    pub why: String,
+    /// When it was retired.
+    pub at: UnixMillis,
+    /// The folder with its files.
+    pub files: PathBuf,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Note {
+    format: u32,
+    owner: Owner,
+    why: String,
+}
+
+/// The retired copies of one node. All its methods block, and return the file system's errors.
+#[derive(Debug, Clone)]
+pub struct RetiredCopies {
+    folder: PathBuf,
+}
+
+impl RetiredCopies {
+    /// The retired copies in a node's folder. Does no I/O.
+    #[must_use]
+    pub fn of_node(node: &Path) -> RetiredCopies {
+        RetiredCopies {
+            folder: node.join("retired"),
+        }
+    }
+
+    /// The retired copies of the node that keeps one service's members in this folder.
+    #[must_use]
+    pub fn beside(members: &Path) -> RetiredCopies {
+        RetiredCopies::of_node(members.parent().unwrap_or(members))
+    }
+
+    pub(crate) fn retire(&self, folder: &Path, owner: &Owner, why: &str) -> io::Result<()> {
+        self.add(owner, why, |entry| fs::rename(folder, entry.join(FILES)))?;
+        tracing::info!(?owner, why, "a copy is retired");
+        sync_parent(folder)
+    }
+
+    /// Records files that could not be kept, as if they had given way at once.
+    pub(crate) fn note_no_space(&self, owner: &Owner, why: &str) -> io::Result<()> {
+        self.add(owner, why, |entry| {
+            File::create(entry.join(GAVE_WAY)).map(drop)
+        })
+    }
+
+    /// Makes an entry with a durable note, and then has `fill` complete it.
+    fn add(
+        &self,
+        owner: &Owner,
+        why: &str,
+        fill: impl FnOnce(&Path) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let entry = self.new_entry()?;
+        let note = Note {
+            format: FORMAT,
+            owner: owner.clone(),
+            why: why.to_owned(),
+        };
+        let filled = File::create_new(entry.join(NOTE)).and_then(|mut file| {
+            file.write_all(&serde_json::to_vec(&note)?)?;
+            file.sync_all()?;
+            sync_parent(&self.folder)?;
+            sync_parent(&entry)?;
+            fill(&entry)
+        });
+        match filled {
+            Ok(()) => File::open(&entry)?.sync_all(),
+            Err(error) => remove_tree(&entry).and(Err(error)),
+        }
+    }
+
+    fn new_entry(&self) -> io::Result<PathBuf> {
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&self.folder)?;
+        let mut millis = UnixMillis::now().0;
+        loop {
+            let entry = self.folder.join(millis.to_string());
+            match fs::create_dir(&entry) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => millis += 1,
+                made => return made.map(|()| entry),
+            }
+        }
+    }
+
+    /// The entries and their times, oldest first.
+    fn entries(&self) -> io::Result<Vec<(UnixMillis, PathBuf)>> {
+        let listing = match fs::read_dir(&self.folder) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            listing => listing?.collect::<io::Result<Vec<_>>>()?,
+        };
+        let dated = |entry: &fs::DirEntry| {
+            let millis = entry.file_name().to_str()?.parse().ok()?;
+            Some((UnixMillis(millis), entry.path()))
+        };
+        let mut entries: Vec<_> = listing.iter().filter_map(dated).collect();
+        entries.sort();
+        Ok(entries)
+    }
+
+    /// The entries that have this part and a readable note. Any other only waits for its expiry.
+    fn with_part(&self, part: &str) -> io::Result<Vec<RetiredCopy>> {
+        let read = |(at, entry): (UnixMillis, PathBuf)| {
+            let note: Note = serde_json::from_slice(&fs::read(entry.join(NOTE)).ok()?).ok()?;
+            entry.join(part).exists().then(|| RetiredCopy {
+                owner: note.owner,
+                why: note.why,
+                at,
+                files: entry.join(FILES),
+            })
+        };
+        Ok(self.entries()?.into_iter().filter_map(read).collect())
+    }
+
+    /// The copies that are there, oldest first.
+    pub fn list(&self) -> io::Result<Vec<RetiredCopy>> {
+        let mut copies = self.with_part(FILES)?;
+        copies.retain(|copy| !copy.files.with_file_name(GAVE_WAY).exists());
+        Ok(copies)
+    }
+
+    /// Deletes the copies whose retention is over.
+    pub fn expire(&self, now: UnixMillis) -> io::Result<()> {
+        let entries = self.entries()?.into_iter();
+        entries
+            .filter(|(at, _)| now.millis_since(*at) >= RETENTION_MS)
+            .try_for_each(|(_, entry)| remove_entry(&entry))
+    }
+
+    /// Deletes the copies of a resource that the user has deleted.
+    pub fn delete_all_of(&self, owner: &Owner) -> io::Result<()> {
+        let copies = self.list()?.into_iter();
+        copies
+            .filter(|copy| copy.owner == *owner)
+            .try_for_each(|copy| self.forget(&copy))
+    }
+
+    /// Deletes copies, the oldest first, while the disk `lacks_space`.
+    pub fn give_way(&self, lacks_space: impl Fn() -> bool) -> io::Result<()> {
+        for copy in self.list()? {
+            if !lacks_space() {
+                break;
+            }
+            tracing::warn!(owner = ?copy.owner, "a retired copy gives way to a disk that fills");
+            // Mark the entry afterwards: a full disk may have no space for the mark before.
+            remove_tree(&copy.files)?;
+            File::create(copy.files.with_file_name(GAVE_WAY))?;
+        }
+        Ok(())
+    }
+
+    /// The copies that gave way early. Report each, and then [`RetiredCopies::forget`] it.
+    pub fn gave_way(&self) -> io::Result<Vec<RetiredCopy>> {
+        self.with_part(GAVE_WAY)
+    }
+
+    /// Removes a copy's entry.
+    pub fn forget(&self, copy: &RetiredCopy) -> io::Result<()> {
+        copy.files.parent().map_or(Ok(()), remove_entry)
+    }
+}
+
+fn remove_entry(entry: &Path) -> io::Result<()> {
+    // The note goes first, so that half of a copy is never listed.
+    match fs::remove_file(entry.join(NOTE)) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => remove_tree(entry),
+    }
+}
+
+pub(crate) fn remove_tree(path: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.and_then(|()| sync_parent(path)),
+    }
+}
+
+fn sync_parent(path: &Path) -> io::Result<()> {
+    path.parent()
+        .map_or(Ok(()), |parent| File::open(parent)?.sync_all())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn owner(id: &str) -> Owner {
+        Owner::Instance(id.to_owned())
+    }
+
+    fn node_with(ids: &[&str]) -> (tempfile::TempDir, RetiredCopies) {
+        let node = tempfile::tempdir().unwrap();
+        let retired = RetiredCopies::of_node(node.path());
+        for id in ids {
+            let data = node.path().join("data");
+            fs::create_dir(&data).unwrap();
+            retired.retire(&data, &owner(id), "a test").unwrap();
+        }
+        (node, retired)
+    }
+
+    fn owners(copies: Vec<RetiredCopy>) -> Vec<Owner> {
+        copies.into_iter().map(|copy| copy.owner).collect()
+    }
+
+    #[test]
+    fn a_copy_stays_for_a_day() {
+        let (_node, retired) = node_with(&["a"]);
+        let end = retired.list().unwrap()[0].at.0 + RETENTION_MS;
+        retired.expire(UnixMillis(end - 1)).unwrap();
+        assert_eq!(retired.list().unwrap().len(), 1);
+        retired.expire(UnixMillis(end)).unwrap();
+        assert_eq!(retired.entries().unwrap(), []);
+    }
+
+    #[test]
+    fn the_oldest_copy_gives_way_first_and_is_reported() {
+        let (_node, retired) = node_with(&["a", "b"]);
+        retired
+            .give_way(|| retired.list().unwrap().len() > 1)
+            .unwrap();
+        assert_eq!(owners(retired.list().unwrap()), [owner("b")]);
+        let gone = retired.gave_way().unwrap();
+        retired.forget(&gone[0]).unwrap();
+        assert_eq!(owners(gone), [owner("a")]);
+        assert_eq!(retired.gave_way().unwrap(), []);
+    }
+
+    #[test]
+    fn deleting_a_resource_leaves_the_copies_of_others() {
+        let (_node, retired) = node_with(&["a", "b", "a"]);
+        retired.delete_all_of(&owner("a")).unwrap();
+        assert_eq!(owners(retired.list().unwrap()), [owner("b")]);
+    }
+
+    #[test]
+    fn format_1_is_read() {
+        let (node, retired) = node_with(&[]);
+        let entry = node.path().join("retired/7");
+        fs::create_dir_all(entry.join("files")).unwrap();
+        let note = r#"{"format":1,"owner":{"instance":"a"},"why":"a rewind"}"#;
+        fs::write(entry.join("note.json"), note).unwrap();
+        assert_eq!(owners(retired.list().unwrap()), [owner("a")]);
+    }
+}

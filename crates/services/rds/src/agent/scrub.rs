@@ -1,0 +1,292 @@
+//! Verifies a running member's pages in the background, and has a damaged copy replaced (`docs/design/damage.md`).
+//!
+//! Invariant: a copy is given up only after the copy that would replace it has been read, and is intact where this one is not.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use quorate_base::{NodeId, UnixMillis};
+use quorate_control::{Work, next_tick};
+use quorate_engines::{EngineError, Request, blocking, durable, millis};
+use quorate_integrity::{ScrubReport, Scrubber};
+use quorate_region::transport::{Requester, Router};
+
+use crate::agent::assignment::Assignment;
+use crate::agent::copies::{COPY_METHOD, CopyOrder, CopyState};
+use crate::agent::driver::StepError;
+use crate::agent::host::AgentHost;
+use crate::agent::member::Member;
+use crate::model::{EventCategory, Role, reported_name};
+
+const VERIFY_METHOD: &str = "rds.verify-files";
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(3_600);
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+const ROUTINE_BYTES_PER_S: u64 = 32 << 20;
+/// The rate of a scrub that somebody waits for.
+const URGENT_BYTES_PER_S: u64 = 256 << 20;
+/// No routine scrub begins this soon after an engine's start.
+const QUIET_AFTER_START: Duration = Duration::from_secs(600);
+const POLL_EVERY: Duration = Duration::from_secs(1);
+/// The pause while a damaged copy cannot be replaced, or after a scrub has failed.
+const RETRY_AFTER: Duration = Duration::from_secs(10);
+/// Damaged files are read again this much later for each second that it took.
+const RETRY_FACTOR: u32 = 20;
+
+/// The last scrub of a member's present data.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScrubRecord {
+    /// When it began.
+    pub began_at: UnixMillis,
+    /// What it has read and found.
+    pub report: ScrubReport,
+}
+
+/// Registers the RPC with which a damaged copy asks whether this node's copy is intact in the same files.
+pub(super) fn route(host: &Arc<AgentHost>, router: &mut Router) {
+    let host = host.clone();
+    router.on(
+        VERIFY_METHOD,
+        move |_: Requester, (id, files): (String, Vec<PathBuf>)| {
+            let host = host.clone();
+            async move {
+                is_intact(&host, &id, files)
+                    .await
+                    .map_err(|error| error.to_string())
+            }
+        },
+    );
+}
+
+async fn is_intact(
+    host: &Arc<AgentHost>,
+    id: &str,
+    files: Vec<PathBuf>,
+) -> Result<bool, StepError> {
+    let member = super::run::member(host, id)?;
+    let is_damaged = member
+        .last_scrub()
+        .is_some_and(|it| !it.report.bad.is_empty());
+    if is_damaged || host.server_of(id).is_none() {
+        return Ok(false);
+    }
+    let report = member.scrub(Some(files), URGENT_BYTES_PER_S).await?;
+    Ok(report.bad.is_empty())
+}
+
+/// A node's warning about a damaged copy, which ends with its engine.
+struct DamageWarning<'a>(&'a Member);
+
+impl DamageWarning<'_> {
+    fn set(&self, sentence: Option<String>) {
+        let subject = format!("damage of {}", self.0.resource_id);
+        self.0.host.lease.warn(&subject, sentence);
+    }
+}
+
+impl Drop for DamageWarning<'_> {
+    fn drop(&mut self) {
+        self.set(None);
+    }
+}
+
+impl Member {
+    /// Scrubs the data whenever that is due or asked for, until the future is dropped.
+    pub(super) async fn keep_scrubbing(&self) {
+        let (started, warning) = (Instant::now(), DamageWarning(self));
+        let (mut last, mut retry_at) = (self.last_scrub(), Instant::now());
+        loop {
+            let round = async {
+                self.scrub_if_due(&mut last, started).await?;
+                match last.as_mut().filter(|last| !last.report.bad.is_empty()) {
+                    None => warning.set(None),
+                    Some(last) if Instant::now() >= retry_at => {
+                        let began = Instant::now();
+                        warning.set(self.replace_if_damaged(last).await?);
+                        retry_at = Instant::now() + RETRY_AFTER + began.elapsed() * RETRY_FACTOR;
+                    }
+                    Some(_) => {}
+                }
+                Ok::<_, StepError>(())
+            };
+            if let Err(error) = round.await {
+                warning.set(Some(format!(
+                    "A copy of {} cannot be scrubbed: {error}.",
+                    self.resource_id
+                )));
+                sleep(RETRY_AFTER).await;
+            }
+            next_tick(self.host.lease.polling().idle_period().max(POLL_EVERY)).await;
+        }
+    }
+
+    async fn scrub_if_due(
+        &self,
+        last: &mut Option<ScrubRecord>,
+        started: Instant,
+    ) -> Result<(), StepError> {
+        let (every, began_at) = (self.host.config.scrub_every, UnixMillis::now());
+        let is_due = !every.is_zero()
+            && started.elapsed() >= every.min(QUIET_AFTER_START)
+            && last
+                .as_ref()
+                .is_none_or(|last| began_at.millis_since(last.began_at) >= millis(every));
+        let report = if self.paths.is_asked_for(Request::Scrub) {
+            self.scrub(None, URGENT_BYTES_PER_S).await?
+        } else if is_due {
+            let turn = self.host.turns.join(Work::Trial);
+            turn.granted().await;
+            self.scrub(None, ROUTINE_BYTES_PER_S).await?
+        } else {
+            return Ok(());
+        };
+        let is_news = last
+            .as_ref()
+            .is_none_or(|last| last.report.bad != report.bad);
+        if let Some(bad) = report.bad.first().filter(|_| is_news) {
+            let message = format!(
+                "The copy in {} is damaged: {bad}",
+                self.host.config.node.zone()
+            );
+            self.assignment()?
+                .emit_event(&self.host, &message, EventCategory::Failure)
+                .await?;
+        }
+        self.record_scrub(last.insert(ScrubRecord { began_at, report }))?;
+        Ok(self.paths.withdraw(Request::Scrub)?)
+    }
+
+    /// Asks for a rebuild if the files are still damaged, and intact in the other copy. Returns a warning while they are damaged.
+    async fn replace_if_damaged(
+        &self,
+        last: &mut ScrubRecord,
+    ) -> Result<Option<String>, StepError> {
+        let files = Vec::from_iter(last.report.bad.iter().map(|bad| bad.file.clone()));
+        last.report.bad = self
+            .scrub(Some(files.clone()), URGENT_BYTES_PER_S)
+            .await?
+            .bad;
+        let Some(bad) = last.report.bad.first() else {
+            self.paths.withdraw(Request::Rebuild)?;
+            return Ok(self.record_scrub(last).map(|()| None)?);
+        };
+        let assignment = self.assignment()?;
+        let is_replaceable = match self.other_copy(&assignment) {
+            Some((node, id)) => {
+                let question = (id, files);
+                let answer = self
+                    .host
+                    .call(&node, VERIFY_METHOD, &question, VERIFY_TIMEOUT)
+                    .await;
+                answer
+                    .inspect_err(|error| tracing::warn!(%error, "the other copy was not verified"))
+                    .unwrap_or(false)
+            }
+            // A source in another region cannot be asked. The data stays until its fresh copy is complete.
+            None => assignment.instance().source.is_some(),
+        };
+        let remedy = if is_replaceable {
+            self.paths.ask_for(Request::Rebuild, &self.host.account)?;
+            "It is rebuilt"
+        } else {
+            "No other copy is known to be intact: restore to a point in time"
+        };
+        let name = reported_name(assignment.id());
+        Ok(Some(format!(
+            "The copy of {name} is damaged: {bad}. {remedy}."
+        )))
+    }
+
+    /// The node and the resource id of the copy that this one would be rebuilt from.
+    fn other_copy(&self, assignment: &Assignment) -> Option<(NodeId, String)> {
+        let own = &assignment.instance().topology;
+        let (node, id) = match (own.role_of(&self.host.config.node)?, &assignment.source) {
+            (Role::Standby, _) => (own.primary.as_ref()?, &self.resource_id),
+            (Role::Primary, None) => (own.standby().filter(|_| own.in_sync)?.0, &self.resource_id),
+            (Role::Primary, Some(source)) => {
+                (source.topology.primary.as_ref()?, &source.resource_id)
+            }
+        };
+        let is_here = node.zone().region() == self.host.config.owner.region;
+        is_here.then(|| (node.clone(), id.clone()))
+    }
+
+    /// Verifies all files, or those of them that are named.
+    async fn scrub(
+        &self,
+        only: Option<Vec<PathBuf>>,
+        bytes_per_s: u64,
+    ) -> Result<ScrubReport, StepError> {
+        let assignment = self.assignment()?;
+        let Some(format) = assignment.engine().page_format(self, &assignment).await? else {
+            return Ok(ScrubReport::default());
+        };
+        let (data, wanted) = (self.paths.data(), Arc::new(()));
+        let is_wanted = Arc::downgrade(&wanted);
+        let report = blocking(move || {
+            let scrubber = Scrubber {
+                format,
+                data: &data,
+                bytes_per_s,
+                is_cancelled: &|| is_wanted.strong_count() == 0,
+            };
+            let mut files = format.files(&data)?;
+            files.retain(|file| only.as_ref().is_none_or(|only| only.contains(file)));
+            scrubber.scrub_files(&files)
+        });
+        Ok(report.await.map_err(EngineError::io("verify the pages"))?)
+    }
+
+    /// Has all copies of the instance scrubbed, because a backup has met a bad page in one of them.
+    pub(super) fn scrub_all_copies(&self, assignment: &Assignment) -> Result<(), EngineError> {
+        for node in assignment.instance().topology.followers().cloned() {
+            let (host, question) = (
+                self.host.clone(),
+                (self.resource_id.clone(), CopyOrder::Scrub),
+            );
+            tokio::spawn(async move {
+                let asked = host.call::<_, CopyState>(&node, COPY_METHOD, &question, CALL_TIMEOUT);
+                if let Err(error) = asked.await {
+                    tracing::warn!(%error, "a copy that may be damaged waits for its routine scrub");
+                }
+            });
+        }
+        self.paths.ask_for(Request::Scrub, &self.host.account)
+    }
+
+    /// Takes a standby that is to be rebuilt out of sync, which has it copied afresh.
+    pub(super) async fn begin_rebuild(&self, assignment: &Assignment) -> Result<(), StepError> {
+        let node = &self.host.config.node;
+        assignment
+            .change(&self.host, None, |instance| {
+                if instance.topology.role_of(node) == Some(Role::Standby) {
+                    instance
+                        .topology
+                        .fall_behind(node, crate::model::Behind::Log);
+                }
+            })
+            .await
+    }
+
+    /// The record of the last scrub. One that cannot be read only makes the next one due.
+    pub(super) fn last_scrub(&self) -> Option<ScrubRecord> {
+        serde_json::from_slice(&std::fs::read(self.paths.last_scrub()).ok()?).ok()
+    }
+
+    fn record_scrub(&self, record: &ScrubRecord) -> Result<(), EngineError> {
+        let text = serde_json::to_vec(record).map_err(io::Error::from);
+        text.and_then(|text| {
+            durable::write_atomically(&self.paths.last_scrub(), &text, 0o600, &self.host.account)
+        })
+        .map_err(EngineError::io("record the scrub"))
+    }
+
+    fn assignment(&self) -> Result<Assignment, StepError> {
+        Assignment::at(&self.host.catalog, &self.resource_id)?
+            .ok_or_else(|| StepError::Host(String::from("the DB instance no longer exists")))
+    }
+}
