@@ -9,8 +9,8 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use openraft::error::Fatal;
-use openraft::raft::VoteResponse;
-use openraft::{Raft, RaftTypeConfig};
+use openraft::raft::{AppendEntriesRequest, VoteResponse};
+use openraft::{Raft, RaftLogId, RaftTypeConfig};
 use tokio::time::{Instant, sleep};
 
 use crate::types::{Voter, VoterId};
@@ -21,7 +21,7 @@ const SILENT_WAIT: Duration = Duration::from_secs(3);
 const AHEAD_WAIT: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(40);
 
-/// A voter's state for its first election after a restart; none once it has led or followed.
+/// A voter's state for its first election after a restart; none once it has led or caught up.
 pub(crate) struct FirstElection(Mutex<Option<Pending>>);
 
 #[derive(Default)]
@@ -77,7 +77,19 @@ impl FirstElection {
         })
     }
 
-    /// Stops waiting for all voters in elections after a restart, once the Raft group has a leader.
+    /// Whether a voter that accepts this append has all that is committed: the leader's log up to its own term, and up to its commit.
+    /// Any other append may leave a rolled-back log short.
+    pub(crate) fn is_caught_up_by<C>(append: &AppendEntriesRequest<C>) -> bool
+    where
+        C: RaftTypeConfig<NodeId = VoterId>,
+    {
+        let last = append.entries.last().map(RaftLogId::get_log_id);
+        last.or(append.prev_log_id.as_ref()).is_some_and(|last| {
+            last.leader_id.term == append.vote.leader_id.term && Some(*last) >= append.leader_commit
+        })
+    }
+
+    /// Stops waiting for all voters in elections after a restart, once this voter leads or has caught up with a leader.
     pub(crate) fn end(&self) {
         *self.lock() = None;
     }

@@ -148,10 +148,17 @@ pub(crate) fn route(
     router.on(
         APPEND,
         move |_: Requester, rpc: AppendEntriesRequest<Types>| {
-            first_election.end();
-            let group = group.clone();
+            let (group, first_election) = (group.clone(), first_election.clone());
             let takes_part = part.takes_part();
-            async move { answered(takes_part, group.append_entries(rpc)).await }
+            let append = async move {
+                let catches_up = FirstElection::is_caught_up_by(&rpc);
+                let answer = group.append_entries(rpc).await;
+                if catches_up && answer.as_ref().is_ok_and(|answer| answer.is_success()) {
+                    first_election.end();
+                }
+                answer
+            };
+            answered(takes_part, append)
         },
     );
     let group = raft.clone();

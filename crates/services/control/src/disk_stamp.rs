@@ -114,28 +114,51 @@ impl DiskStamper {
         self.stamp.timeline
     }
 
-    /// Advances the disk rollback counter whenever `is_needed` says so, until the future is dropped.
+    /// Advances the disk rollback counter whenever `is_needed` says so. Returns if the catalog's counter is ahead of this
+    /// process's, as after the rollback of a virtual machine with its memory. The node must then start anew.
     pub async fn run(mut self, is_needed: impl Fn() -> bool) {
         loop {
             next_tick(ADVANCE_EVERY).await;
-            if is_needed()
-                && let Err(error) = self.advance().await
-            {
-                tracing::debug!(%error, "the disk's stamp was not advanced");
+            if !is_needed() {
+                continue;
+            }
+            match self.follow_catalog().await {
+                Ok(true) => {}
+                Ok(false) => return,
+                Err(error) => tracing::debug!(%error, "the disk's stamp was not advanced"),
             }
         }
     }
 
+    /// Takes the counter one step beyond the catalog's. False if that one is ahead.
+    async fn follow_catalog(&mut self) -> Result<bool, StampError> {
+        let Some(stored) = self.catalog.view().read::<DiskStamp>(self.node.as_str())? else {
+            return self.advance().await.map(|()| true);
+        };
+        if !self.stamp.covers(stored.record) {
+            return Ok(false);
+        }
+        // While the catalog is out of reach, a counter that went on could catch up with the one that it has lost.
+        if self.stamp == stored.record {
+            self.stamp.count += 1;
+        }
+        self.write().await?;
+        let txn = Txn::new().replace(&stored, &self.stamp);
+        self.catalog.commit(txn).await?;
+        Ok(true)
+    }
+
     async fn advance(&mut self) -> Result<(), StampError> {
         self.stamp.count += 1;
-        let stamp = self.stamp;
-        let file = self.file.clone();
-        let written = tokio::task::spawn_blocking(move || write(&file, stamp)).await;
-        written.map_err(io::Error::from)??;
-        self.catalog
-            .commit(Txn::new().put(self.node.as_str(), &stamp))
-            .await?;
+        self.write().await?;
+        let txn = Txn::new().put(self.node.as_str(), &self.stamp);
+        self.catalog.commit(txn).await?;
         Ok(())
+    }
+
+    async fn write(&self) -> io::Result<()> {
+        let (file, stamp) = (self.file.clone(), self.stamp);
+        tokio::task::spawn_blocking(move || write(&file, stamp)).await?
     }
 }
 
@@ -203,6 +226,21 @@ mod tests {
         fs::write(&file, right).unwrap();
         let back = start(folder.path(), &catalog).await.unwrap();
         assert!(back.found.covers(rollback.expected));
+    }
+
+    #[tokio::test]
+    async fn a_process_that_went_back_with_its_disk_leaves_the_catalogs_stamp_alone() {
+        let folder = tempfile::tempdir().unwrap();
+        let (node, catalog) = ("us-east-1a-1".parse().unwrap(), Catalog::in_memory());
+        let checked = DiskStamper::check(folder.path(), &node, &catalog, |_, _| Ok(()));
+        let mut stamper = checked.await.unwrap();
+        let snapshot = stamper.stamp;
+        assert!(stamper.follow_catalog().await.unwrap());
+
+        stamper.stamp = snapshot;
+        stamper.write().await.unwrap();
+        assert!(!stamper.follow_catalog().await.unwrap());
+        assert!(start(folder.path(), &catalog).await.is_some());
     }
 
     #[test]

@@ -8,6 +8,7 @@ use openraft::{ServerState, Snapshot};
 use quorate_region::transport::{Requester, Router};
 use tokio::task::JoinSet;
 
+use crate::first_election::FirstElection;
 use crate::group::GroupError;
 use crate::host::cell::Cell;
 use crate::host::clock::BootTime;
@@ -179,11 +180,14 @@ impl Cell {
                 Answer::Refused(String::from("a joining replica needs a snapshot first"))
             }
             Ask::Append(rpc) => {
-                self.first_election.end();
+                let catches_up = FirstElection::is_caught_up_by(&rpc);
                 let leader = rpc.vote.leader_id;
                 match self.raft.append_entries(rpc).await {
                     Ok(answer) => {
                         if answer.is_success() {
+                            if catches_up {
+                                self.first_election.end();
+                            }
                             let mut poll = self.poll.lock().expect("no holder panics");
                             poll.note_followed(leader, from.incarnation);
                             // Another replica is the Raft leader, so cancel any leadership transfer that this one began.
