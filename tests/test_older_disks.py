@@ -121,6 +121,9 @@ def test_older_files_on_a_current_disk_are_found_by_their_log(region, rds, engin
     if has_standby:
         rds.wait_event("shop", "older than the standby's")
         assert_both_copies_have(rds, database, ROWS)
+    elif engine == "postgres":
+        rds.wait_event("shop", "mended from the archive")
+        assert rows(database) == ROWS
     else:
         rds.wait_event("shop", "older than commits that were acknowledged")
 

@@ -1,39 +1,26 @@
 //! Quarantines a node's corrupt stores, so that the other zones replicate them anew.
 //!
-//! Invariants
-//! - A corrupt store is renamed, never removed: the other replicas may be corrupt too.
-//! - A store that still serves is quarantined only while the region is otherwise healthy, and by one node at a time.
+//! Invariant: a corrupt store is renamed, never removed. The other replicas may be corrupt too.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use serde::{Deserialize, Serialize};
 
-use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{Lease, Remote};
-use quorate_dynamodb::survey::Surveyor;
-use quorate_installation::config::Config;
-use quorate_installation::reach::voters;
+use quorate_base::UnixMillis;
+use quorate_control::Lease;
 use quorate_installation::region_setup::make_own_folder;
 use quorate_journal::{damage_in, note_damage, scrub};
-use quorate_views::status::region_status;
-
-use crate::node::NodeContext;
 
 const SET_ASIDE: &str = ".damaged-";
-const SUBJECT: &str = "damage";
-/// The delay before the first scrub. Nodes that restart more often than the scrub interval must still scrub.
-const FIRST_SCRUB_AFTER: Duration = Duration::from_secs(600);
 const POLL_EVERY: Duration = Duration::from_secs(3);
-/// Consecutive polls that must find the region healthy. A restarted node is alive some seconds before it votes again.
-const HEALTHY_POLLS_MIN: u32 = 3;
 /// Timeout of the scrub that looks for corruption after one of the node's logs has failed.
 const LAST_SCRUB_MAX: Duration = Duration::from_secs(120);
 
 /// One of a node's replicated data stores: the catalog, DynamoDB's tables, or Aurora's segments.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Store {
     Catalog,
     Tables,
@@ -41,7 +28,7 @@ pub(crate) enum Store {
 }
 
 impl Store {
-    const ALL: [Store; 3] = [Store::Catalog, Store::Tables, Store::Segments];
+    pub(crate) const ALL: [Store; 3] = [Store::Catalog, Store::Tables, Store::Segments];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
@@ -51,7 +38,7 @@ impl Store {
         }
     }
 
-    fn databases(self, node: &Path) -> Vec<PathBuf> {
+    pub(crate) fn databases(self, node: &Path) -> Vec<PathBuf> {
         let folder = node.join(self.name());
         match self {
             Store::Catalog => vec![folder],
@@ -93,11 +80,19 @@ impl Store {
         })
     }
 
+    /// Names what the store lacks, if the rest of it would be discarded for that.
+    fn missing_part(self, node: &Path) -> Option<String> {
+        let part = (self == Store::Tables)
+            .then(|| quorate_dynamodb::host::missing_half(&node.join(self.name())))??;
+        Some(format!("{} is missing", part.display()))
+    }
+
     fn leave_if_damaged(self, node: &Path) -> anyhow::Result<bool> {
         let Some(why) = self
             .databases(node)
             .iter()
             .find_map(|database| damage_in(database))
+            .or_else(|| self.missing_part(node))
         else {
             return Ok(false);
         };
@@ -111,7 +106,7 @@ impl Store {
 
     /// Scrubs the store, and returns the first damaged database with its damage. Runs on a detached thread, so that shutdown does
     /// not wait.
-    async fn scrub(self, node: &Path) -> Option<(PathBuf, String)> {
+    pub(crate) async fn scrub(self, node: &Path) -> Option<(PathBuf, String)> {
         let (databases, (found, finding)) = (self.databases(node), tokio::sync::oneshot::channel());
         std::thread::spawn(move || {
             found.send(databases.into_iter().find_map(|database| match scrub(&database) {
@@ -156,54 +151,4 @@ pub(crate) async fn report_set_aside(node: PathBuf, lease: Lease) {
         tokio::time::sleep(POLL_EVERY).await;
     }
     lease.warn("set aside", None);
-}
-
-/// Periodically scrubs the node's data stores for corruption. Returns a description of the damage once the node should restart,
-/// which moves the damaged store aside.
-pub(crate) async fn watch(
-    node: &Path,
-    own: &NodeContext,
-    lease: &Lease,
-    config: &Config,
-) -> std::io::Result<String> {
-    let every = Duration::from_millis(config.scrub_every_ms);
-    if every.is_zero() {
-        return std::future::pending().await;
-    }
-    tokio::time::sleep(every.min(FIRST_SCRUB_AFTER)).await;
-    loop {
-        for store in Store::ALL {
-            if let Some((database, why)) = store.scrub(node).await {
-                lease.warn(SUBJECT, Some(format!("A copy is damaged: {why}. It is refilled once the region lacks nothing else.")));
-                await_turn(own).await;
-                return note_damage(&database, &why).map(|()| why);
-            }
-        }
-        tokio::time::sleep(every).await;
-    }
-}
-
-async fn await_turn(own: &NodeContext) {
-    let remote = Remote::follow(voters(&own.identity.map), own.caller.clone());
-    let surveyor = Surveyor::new(remote.catalog(), own.caller.clone());
-    let mut polls = 0;
-    while polls < HEALTHY_POLLS_MIN {
-        tokio::time::sleep(POLL_EVERY).await;
-        polls = if is_turn(&own.info.id, &remote, &surveyor).await {
-            polls + 1
-        } else {
-            0
-        };
-    }
-}
-
-async fn is_turn(own: &NodeId, remote: &Arc<Remote>, surveyor: &Surveyor) -> bool {
-    let status = region_status(&own.zone().region(), remote, Some(surveyor)).await;
-    status.is_ok_and(|status| {
-        let first = status
-            .nodes
-            .iter()
-            .find(|node| node.warnings.contains_key(SUBJECT));
-        status.lacks().is_empty() && first.is_some_and(|first| first.node == *own)
-    })
 }

@@ -41,6 +41,7 @@ mod reach;
 mod resume;
 mod retired;
 mod shutdown;
+mod store_scrub;
 mod table;
 mod test_mode;
 mod threads;

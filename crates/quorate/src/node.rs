@@ -15,7 +15,7 @@ use quorate_cipher::Cipher;
 use quorate_consensus::{GroupConfig, Voter};
 use quorate_control::{
     Catalog, HealthCheck, Lease, Links, NodeRecord, Remote, Replica, Txn, View, follow_directory,
-    keep_time, serve_clocks, watch_deaths,
+    has_twin, keep_time, serve_clocks, watch_deaths,
 };
 use quorate_dynamodb::host::{HeatLimits, HostConfig, PartitionHost};
 use quorate_installation::config::Config;
@@ -43,6 +43,7 @@ use crate::old_data::encrypt_old_data;
 use crate::older_disk::check_disk;
 use crate::retired::RetiredUpkeep;
 use crate::shutdown::NodeStop;
+use crate::store_scrub::StoreScrubs;
 
 /// The key in a node's session for its join token's generation (renewal count), stored as four bytes.
 pub(crate) const GENERATION_KEY: &str = "generation";
@@ -237,6 +238,12 @@ pub(crate) async fn run(
     let agents = Agents::new(rds, aurora, caches, &parts, &mut router)?;
     let has_time = CancellationToken::new();
     let mut tasks = spawn_upkeep(&parts, replica.as_ref(), &has_time, &mut router);
+    let is_alone = CancellationToken::new();
+    tasks.spawn(after(
+        &is_alone,
+        keep_session(&own, lease.clone(), catalog.view().clone()),
+    ));
+    let scrubs = StoreScrubs::route(&folder, &mut router);
 
     tasks.spawn(encrypt_old_data(
         folder.clone(),
@@ -257,7 +264,8 @@ pub(crate) async fn run(
     agents.spawn_upkeep(&mut tasks, engines);
     let work = async {
         let joined = async {
-            join_region(replica.as_ref(), &catalog, &own.info, refuses, &has_time).await?;
+            join_region(replica.as_ref(), &own, &config, &is_alone).await?;
+            after(&has_time, register(&catalog, &own.info, refuses)).await;
             anyhow::Ok(check_disk(&folder, &own, &config, &catalog, &lease).await)
         };
         if let Some(stamper) = stop.engines.run_until_cancelled(joined).await.transpose()? {
@@ -266,7 +274,7 @@ pub(crate) async fn run(
         stop.all.cancelled().await;
         anyhow::Ok(())
     };
-    let work = work_until_damage(work, damage::watch(&folder, &own, &lease, &config), &stop);
+    let work = work_until_damage(work, scrubs.watch(&own, &lease, &config), &stop);
     // Watch the node's logs during startup too: a full disk can stop one while the node still waits for the catalog.
     let (store, why) = tokio::select! {
         done = work => { shut_down(tasks, replica.as_ref(), &own).await; return done; }
@@ -303,7 +311,7 @@ async fn work_until_damage(
     bail!("this node restarts to refill a damaged copy: {why}")
 }
 
-/// Spawns the node's maintenance tasks: its session, clock checks, reports, and the catalog's backup.
+/// Spawns the node's maintenance tasks: clock checks, reports, and the catalog's backup.
 fn spawn_upkeep(
     parts: &AgentParts<'_>,
     replica: Option<&Arc<Replica>>,
@@ -330,7 +338,6 @@ fn spawn_upkeep(
         catalog.view().clone(),
         caller.directory().clone(),
     ));
-    tasks.spawn(keep_session(own, lease.clone(), catalog.view().clone()));
     let peers = voters
         .iter()
         .filter(|voter| voter.node != id)
@@ -352,6 +359,7 @@ fn spawn_upkeep(
         node: own.info.id.clone(),
         owner: own.owner(parts.config),
         catalog: catalog.clone(),
+        lease: lease.clone(),
     };
     tasks.spawn(after(has_time, retired.run()));
     if let Some(upkeep) = crate::monitoring::of_node(parts, router, &mut tasks) {
@@ -383,14 +391,14 @@ fn spawn_upkeep(
     tasks
 }
 
-/// Delays work that depends on the wall clock until the node has checked its clock against the other nodes'.
+/// Delays work until a check at the node's start has passed, as that of its clock against the other nodes'.
 fn after<F: Future<Output = ()>>(
-    has_time: &CancellationToken,
+    passed: &CancellationToken,
     work: F,
 ) -> impl Future<Output = ()> + use<F> {
-    let has_time = has_time.clone();
+    let passed = passed.clone();
     async move {
-        has_time.cancelled().await;
+        passed.cancelled().await;
         work.await;
     }
 }
@@ -456,19 +464,31 @@ async fn broken(replica: Option<&Arc<Replica>>) -> String {
     }
 }
 
-/// Joins the catalog's Raft group if this node votes, and registers the node. Retries until it succeeds.
+/// Joins the catalog's Raft group if this node votes. Fails if another process runs as this node, and sets `is_alone` if none does.
 async fn join_region(
     replica: Option<&Arc<Replica>>,
-    catalog: &Catalog,
-    info: &NodeInfo,
-    refuses_encrypted: bool,
-    has_time: &CancellationToken,
+    own: &NodeContext,
+    config: &Config,
+    is_alone: &CancellationToken,
 ) -> anyhow::Result<()> {
-    if let Some(replica) = replica {
-        replica.form().await?;
-    }
-    after(has_time, register(catalog, info, refuses_encrypted)).await;
-    Ok(())
+    let form = async {
+        match replica {
+            Some(replica) => Ok(replica.form().await?),
+            None => Ok(()),
+        }
+    };
+    let refuse_twin = async {
+        let NodeInfo { id, address, .. } = &own.info;
+        if has_twin(id, own.voters.clone(), own.caller.clone(), config.lease()).await {
+            bail!(
+                "another host runs as node {id}, at {address}. This one is a copy of it, and is refused: empty its data folder, and \
+                 join with `quorate region add`"
+            );
+        }
+        is_alone.cancel();
+        Ok(())
+    };
+    tokio::try_join!(form, refuse_twin).map(drop)
 }
 
 /// Registers this node in the catalog, retrying until it succeeds.

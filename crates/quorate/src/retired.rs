@@ -4,13 +4,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{Catalog, CatalogError, Txn, View, next_tick};
+use quorate_control::{Catalog, CatalogError, Lease, Txn, View, next_tick};
 use quorate_disposal::{Owner, RetiredCopies, RetiredCopy};
 use quorate_elasticache::events::add_event;
 use quorate_elasticache::model::Cache;
 use quorate_rds::agent::disk_of;
 use quorate_rds::events::{ResourceOwner, instance_event};
 use quorate_rds::model::{EventCategory, Instance};
+use quorate_views::metrics::report_retired;
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
@@ -20,6 +21,7 @@ pub(crate) struct RetiredUpkeep {
     pub(crate) node: NodeId,
     pub(crate) owner: ResourceOwner,
     pub(crate) catalog: Catalog,
+    pub(crate) lease: Lease,
 }
 
 impl RetiredUpkeep {
@@ -43,9 +45,11 @@ impl RetiredUpkeep {
             swept.expire(UnixMillis::now())?;
             // They go before the lack of space costs a copy its role.
             swept.give_way(|| disk_of(&folder).is_some_and(|disk| !disk.has_space_to_lead()))?;
-            swept.gave_way()
+            std::io::Result::Ok((swept.gave_way()?, swept.list()?.len()))
         });
-        for copy in gave_way.await?? {
+        let (gave_way, kept) = gave_way.await??;
+        report_retired(&self.lease, kept);
+        for copy in gave_way {
             if let Some(event) = self.event_of(self.catalog.view(), &copy)? {
                 self.catalog.commit(event).await?;
             }

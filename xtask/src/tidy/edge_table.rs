@@ -232,6 +232,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
         "quorate-elasticache",
         &[
             "quorate-disposal",
+            "quorate-integrity",
             "quorate-folders",
             "quorate-metrics",
             "quorate-base",

@@ -8,6 +8,7 @@ mod engines;
 mod length;
 mod module_doc;
 mod order;
+mod removals;
 mod report;
 mod run;
 mod tree;

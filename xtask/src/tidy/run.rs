@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use super::report::Report;
 use super::tree::Tree;
-use super::{edges, engines, length, module_doc, order, words};
+use super::{edges, engines, length, module_doc, order, removals, words};
 use crate::{operations, serialized_names};
 
 /// Checks the workspace at `root`. Fails the process when a rule is broken; warnings only show.
@@ -17,6 +17,7 @@ pub(crate) fn run(root: &Path) -> Result<ExitCode> {
     edges::check(&tree, &mut report)?;
     order::check(&tree, &mut report);
     engines::check(&tree, &mut report);
+    removals::check(&tree, &mut report);
     module_doc::check(&tree, &mut report);
     length::check(&tree, &mut report);
     words::check(&tree, &mut report);

@@ -58,7 +58,9 @@ pub use error::EngineError;
 pub use folder::{EngineFolder, TlsFiles, TlsPem, fnv1a, remove_leftovers};
 pub use logged::{BinlogPlace, LogPart, LogPlace, Logged, WalPlace};
 pub use logtail::{LogTail, NO_SPACE};
-pub use member::{DataState, FlushedPosition, MemberMarker, MemberPaths, MemberRole, Request};
+pub use member::{
+    DataState, FlushedPosition, MemberMarker, MemberPaths, MemberRole, ReceivedTransaction, Request,
+};
 pub use pacing::{truncate_gradually, write_behind};
 pub use pipe::BackupPipe;
 pub use process::{EngineProcess, ExitKind, Launch, blocking, millis};

@@ -142,6 +142,10 @@ pub trait SqlServer: Any + Send + Sync {
     /// A position up to which the WAL or InnoDB's redo log is on the server's disk in whole records; none if it is unknown now.
     async fn flushed_position(&self) -> Result<Option<u64>, EngineError>;
 
+    /// The last whole transaction in the relay log, of an engine that has one, while it follows a source.
+    async fn received_transaction(&self)
+    -> Result<Option<crate::ReceivedTransaction>, EngineError>;
+
     /// Reads the server's activity statistics.
     async fn activity(&self) -> Result<Activity, EngineError>;
 

@@ -10,7 +10,9 @@ use crate::log_scan::{big_endian, ends_with_checksum};
 use crate::pages::{PageCheck, PageFormat, files_below, is_zero};
 
 const PAGE_BYTES: usize = 16_384;
-/// Where a tablespace's first page has its flags.
+/// Where a tablespace's first page has its number of pages.
+const SIZE: Range<usize> = 46..50;
+/// Where it has its flags.
 const FLAGS: Range<usize> = 54..58;
 /// The flags of a `full_crc32` tablespace with plain pages of 16 KiB.
 const FULL_CRC32: u64 = 0x15;
@@ -50,6 +52,16 @@ impl PageFormat for InnodbPages {
                 || (is_system && DOUBLEWRITE.contains(&number))
                 || (flags != FULL_CRC32 && passes_crc32(page))
         }))
+    }
+
+    fn pages_min(&self, file: &Path, first_page: &[u8]) -> u64 {
+        // The system's and the undo tablespaces may shrink. A table's file only grows, and does so before its header says so.
+        let is_table = file.extension().is_some_and(|it| it == "ibd");
+        if is_table {
+            big_endian(&first_page[SIZE])
+        } else {
+            0
+        }
     }
 }
 

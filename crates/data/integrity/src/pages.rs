@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,7 @@ const ALIGNMENT: usize = 4_096;
 /// A page that is being written may be read half old and half new. So it is bad only if it stays bad through all these pauses.
 const REREAD_AFTER_MS: [u64; 3] = [10, 100, 400];
 /// A scrub ends once it has found this many damaged files.
-const BAD_PAGES_MAX: usize = 16;
+pub const BAD_PAGES_MAX: usize = 16;
 
 /// Tells whether a page, given with its number in its file, is intact.
 pub(crate) type PageCheck = Box<dyn Fn(u64, &[u8]) -> bool>;
@@ -33,6 +33,23 @@ pub trait PageFormat: Sync {
 
     /// The check for a file's pages; none if they carry no checksum that we know.
     fn check_of(&self, file: &Path, first_page: &[u8]) -> Option<PageCheck>;
+
+    /// How many pages a file must have at least, by its first one.
+    fn pages_min(&self, _file: &Path, _first_page: &[u8]) -> u64 {
+        0
+    }
+}
+
+/// What is wrong with a page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PageFault {
+    /// It fails its checksum, or the disk cannot read it.
+    Checksum,
+    /// It is missing, zeroed, or older than the last checkpoint allows.
+    Lost,
+    /// The engine cannot open its table, whose name then stands for the file.
+    Unopenable,
 }
 
 /// The first bad page of a file.
@@ -42,12 +59,18 @@ pub struct BadPage {
     pub file: PathBuf,
     /// The page's number in the file.
     pub page: u64,
+    /// What is wrong with it.
+    pub fault: PageFault,
 }
 
 impl std::fmt::Display for BadPage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (page, file) = (self.page, self.file.display());
-        write!(f, "page {page} of {file} fails its checksum")
+        match self.fault {
+            PageFault::Checksum => write!(f, "page {page} of {file} fails its checksum"),
+            PageFault::Lost => write!(f, "page {page} of {file} is missing or outdated"),
+            PageFault::Unopenable => write!(f, "the table {file} cannot be opened"),
+        }
     }
 }
 
@@ -58,6 +81,8 @@ pub struct ScrubReport {
     pub bytes: u64,
     /// The number of files that were passed over, because their format has no checksum that we know.
     pub unchecked_files: u64,
+    /// Why the copy was not searched for lost pages, if that has failed.
+    pub omission: Option<String>,
     /// The damaged files.
     pub bad: Vec<BadPage>,
 }
@@ -90,17 +115,17 @@ impl Scrubber<'_> {
     pub fn scrub_files(&self, files: &[PathBuf]) -> io::Result<ScrubReport> {
         let began = Instant::now();
         let mut report = ScrubReport::default();
-        let mut buffer = vec![0; CHUNK_BYTES + ALIGNMENT];
-        let skipped = buffer.as_ptr().align_offset(ALIGNMENT);
-        let buffer = &mut buffer[skipped..][..CHUNK_BYTES];
+        let mut buffer = Vec::new();
+        let buffer = aligned_chunk(&mut buffer);
         for name in files {
             let bad = match open(&self.data.join(name)) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => None,
                 file => self.scrub_file(name, &file?, buffer, began, &mut report)?,
             };
-            report.bad.extend(bad.map(|page| BadPage {
+            report.bad.extend(bad.map(|(page, fault)| BadPage {
                 file: name.clone(),
                 page,
+                fault,
             }));
             if report.bad.len() == BAD_PAGES_MAX {
                 break;
@@ -117,23 +142,28 @@ impl Scrubber<'_> {
         buffer: &mut [u8],
         began: Instant,
         report: &mut ScrubReport,
-    ) -> io::Result<Option<u64>> {
+    ) -> io::Result<Option<(u64, PageFault)>> {
         let page_bytes = self.format.page_bytes();
-        let (mut page, mut rereads, mut check) = (0, 0, None);
+        let (mut page, mut rereads, mut check, mut pages_min) = (0, 0, None, 0);
         loop {
             if (self.is_cancelled)() {
                 return Err(io::ErrorKind::Interrupted.into());
             }
             let read = match file.read_at(buffer, page * page_bytes as u64) {
-                Err(error) if error.raw_os_error() == Some(EIO) => return Ok(Some(page)),
+                Err(error) if error.raw_os_error() == Some(EIO) => {
+                    return Ok(Some((page, PageFault::Checksum)));
+                }
                 read => read?,
             };
             // A part of a page at the end is being appended.
             let pages = buffer[..read].chunks_exact(page_bytes);
             let Some(first) = pages.clone().next() else {
-                return Ok(None);
+                // InnoDB cuts a file that it drops.
+                let is_short = page < pages_min && file.metadata()?.nlink() > 0;
+                return Ok(is_short.then_some((page, PageFault::Lost)));
             };
             if page == 0 {
+                pages_min = self.format.pages_min(name, first);
                 check = self.format.check_of(name, first);
             }
             let Some(is_intact) = &check else {
@@ -152,7 +182,7 @@ impl Scrubber<'_> {
             }
             if good < count {
                 let Some(pause_ms) = REREAD_AFTER_MS.get(rereads) else {
-                    return Ok(Some(page));
+                    return Ok(Some((page, PageFault::Checksum)));
                 };
                 rereads += 1;
                 std::thread::sleep(Duration::from_millis(*pause_ms));
@@ -163,8 +193,15 @@ impl Scrubber<'_> {
     }
 }
 
+/// A buffer for direct reads, inside `space`.
+pub(crate) fn aligned_chunk(space: &mut Vec<u8>) -> &mut [u8] {
+    space.resize(CHUNK_BYTES + ALIGNMENT, 0);
+    let skipped = space.as_ptr().align_offset(ALIGNMENT);
+    &mut space[skipped..][..CHUNK_BYTES]
+}
+
 /// Opens a file past the page cache where the file system allows it: the disk is in question, and the cache belongs to the engine.
-fn open(path: &Path) -> io::Result<File> {
+pub(crate) fn open(path: &Path) -> io::Result<File> {
     let open = |flags| {
         File::options()
             .read(true)
@@ -221,6 +258,10 @@ mod tests {
         fn check_of(&self, _: &Path, _: &[u8]) -> Option<PageCheck> {
             Some(Box::new(|number, page| page == [number as u8; 8_192]))
         }
+
+        fn pages_min(&self, _: &Path, _: &[u8]) -> u64 {
+            200
+        }
     }
 
     fn scrub(file: &[u8], bytes_per_s: u64) -> ScrubReport {
@@ -245,6 +286,12 @@ mod tests {
         let report = scrub(&pages(), 5 * 200 * 8_192);
         assert_eq!((report.bytes, report.bad), (200 * 8_192, Vec::new()));
         assert!(began.elapsed() >= Duration::from_millis(200));
+    }
+
+    #[test]
+    fn a_file_with_fewer_pages_than_it_says_is_short() {
+        let bad = scrub(&pages()[..199 * 8_192], u64::MAX).bad;
+        assert_eq!(bad[0].to_string(), "page 199 of t is missing or outdated");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::pages::{PageCheck, PageFormat, files_below, is_zero};
 
-const PAGE_BYTES: usize = 8_192;
+pub(crate) const PAGE_BYTES: usize = 8_192;
 const PAGES_PER_FILE: u64 = 131_072;
 const LANES: usize = 32;
 /// The initial value of each lane.

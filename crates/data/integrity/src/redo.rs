@@ -74,6 +74,7 @@ struct Ring {
 }
 
 const RING_AT: u64 = 12_288;
+const WRITE_BYTES_MAX: u64 = 4_096;
 
 fn scan_mariadb(file: File) -> io::Result<Option<LogScan>> {
     let mut file = ChunkedFile::new(file)?;
@@ -97,9 +98,10 @@ fn scan_mariadb(file: File) -> io::Result<Option<LogScan>> {
     while let Some(next) = ring.transaction(end, u64::MAX)? {
         end = next;
     }
-    // The server pads its last write with a record that is intact, so one alone proves nothing.
+    // The server writes whole blocks, and the rest of the last one has earlier records from its buffer, which are intact.
+    let next_block = end + WRITE_BYTES_MAX - (end - first_lsn) % capacity % WRITE_BYTES_MAX;
     let mut has_hole = false;
-    for lsn in end + 1..end + HOLE_BYTES_MAX {
+    for lsn in next_block..end + HOLE_BYTES_MAX.min(capacity) {
         if let Some(next) = ring.transaction(lsn, 64)?
             && ring.transaction(next, u64::MAX)?.is_some()
         {
@@ -234,13 +236,17 @@ mod tests {
         scan.map(|scan| (scan.end, scan.has_hole))
     }
 
-    /// A ring of 100 bytes whose checkpoint is at 1,070, with five mini-transactions of 10 bytes. The last two are in the next lap.
-    fn ring() -> Vec<u8> {
+    /// A ring of 8,200 bytes whose checkpoint is at 9,170, with mini-transactions of 10 bytes: three in this lap, and more in the next.
+    fn ring(in_next_lap: usize) -> Vec<u8> {
         let mut file = with_checksum([*b"Phys\0\0\0\0", 1_000_u64.to_be_bytes()].concat(), 512);
         file.resize(4_096, 0);
-        file.extend(with_checksum(1_070_u64.to_be_bytes().into(), 64));
-        file.resize(12_388, 0);
-        for (at, sequence) in [(70, 1), (80, 1), (90, 1), (0, 0), (10, 0)] {
+        file.extend(with_checksum(9_170_u64.to_be_bytes().into(), 64));
+        file.resize(12_288 + 8_200, 0);
+        let next_lap = (0..in_next_lap).map(|number| (number * 10, 0));
+        for (at, sequence) in [(8_170, 1), (8_180, 1), (8_190, 1)]
+            .into_iter()
+            .chain(next_lap)
+        {
             let record = [0x34, 1, 2, 3, 4];
             let sum = crc32c::crc32c(&record).to_be_bytes();
             file[12_288 + at..][..10].copy_from_slice(&[&record[..], &[sequence], &sum].concat());
@@ -250,12 +256,19 @@ mod tests {
 
     #[test]
     fn mariadbs_log_is_followed_round_its_ring_up_to_a_bad_byte() {
-        let mut file = ring();
-        assert_eq!(scan("ib_logfile0", &file).map(|it| it.0), Some(1_120));
-        file[12_288 + 83] ^= 0xFF;
-        assert_eq!(scan("ib_logfile0", &file), Some((1_080, true)));
+        let mut file = ring(500);
+        assert_eq!(scan("ib_logfile0", &file).map(|it| it.0), Some(14_200));
+        file[12_288 + 13] ^= 0xFF;
+        assert_eq!(scan("ib_logfile0", &file), Some((9_210, true)));
         file[0] = b'X';
         assert_eq!(scan("ib_logfile0", &file), None);
+    }
+
+    #[test]
+    fn records_in_the_rest_of_mariadbs_last_block_are_no_hole() {
+        let mut file = ring(400);
+        file[12_288 + 10] = 0;
+        assert_eq!(scan("ib_logfile0", &file), Some((9_210, false)));
     }
 
     #[test]

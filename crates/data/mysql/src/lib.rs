@@ -62,6 +62,7 @@ mod tools;
 mod touched;
 mod trial;
 mod undo;
+mod unopenable;
 mod unparsable;
 mod unrepeatable;
 mod upgrade;

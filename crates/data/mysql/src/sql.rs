@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use quorate_engines::{
     Activity, Checksums, Cutover, EngineError, EngineProcess, ExitKind, LogPlace, LogUsage, Logged,
-    Rotation, SessionMonitor, SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
-    answers_login,
+    ReceivedTransaction, Rotation, SessionMonitor, SettingsTaken, SqlServer, StopMode,
+    TemporaryFiles, UpgradeTool, answers_login,
 };
 use rand::RngCore;
 
@@ -115,6 +115,10 @@ impl SqlServer for RunningMysql {
         };
         let rows = self.ask("ask what is flushed", query).await?;
         Ok(text(&rows, "Value").and_then(|lsn| lsn.parse().ok()))
+    }
+
+    async fn received_transaction(&self) -> Result<Option<ReceivedTransaction>, EngineError> {
+        crate::follow::last_received(self).await
     }
 
     async fn activity(&self) -> Result<Activity, EngineError> {

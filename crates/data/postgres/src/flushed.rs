@@ -17,6 +17,16 @@ pub struct FlushedWal {
 }
 
 impl RunningPostgres {
+    /// The end of all WAL that has had an effect here: what a primary has made, flushed or not, or what a follower has replayed.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`].
+    pub async fn applied_wal(&self) -> Result<Option<WalPosition>, EngineError> {
+        const QUERY: &str = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text";
+        let rows = ask(&*self.admin().await?, "ask what is applied", QUERY, &[]).await?;
+        position(&rows[0], 0)
+    }
+
     /// Asks how far the WAL is flushed.
     ///
     /// # Errors

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use quorate_engines::{
     Activity, Checksums, Cutover, EngineError, EngineProcess, ExitKind, LogPlace, LogUsage, Logged,
-    Rotation, SessionMonitor, SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
-    answers_login,
+    ReceivedTransaction, Rotation, SessionMonitor, SettingsTaken, SqlServer, StopMode,
+    TemporaryFiles, UpgradeTool, answers_login,
 };
 
 use crate::error::sql_error;
@@ -91,6 +91,11 @@ impl SqlServer for RunningPostgres {
     async fn flushed_position(&self) -> Result<Option<u64>, EngineError> {
         let wal = self.flushed_wal().await?;
         Ok(wal.flushed.max(wal.replayed).map(|at| at.0))
+    }
+
+    async fn received_transaction(&self) -> Result<Option<ReceivedTransaction>, EngineError> {
+        // A follower's WAL is the log that it has received.
+        Ok(None)
     }
 
     async fn activity(&self) -> Result<Activity, EngineError> {

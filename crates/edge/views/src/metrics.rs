@@ -27,7 +27,7 @@ use crate::metrics::health::Samples;
 use crate::status::{NodeStatus, RegionStatus, ResourceStatus, region_status};
 
 pub use cloudwatch::record_status;
-pub use disks::report_disk;
+pub use disks::{report_disk, report_retired};
 pub use resources::Resource;
 
 /// The interval at which the metrics page refreshes a region's status from the catalog's leader.

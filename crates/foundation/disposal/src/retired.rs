@@ -180,9 +180,16 @@ impl RetiredCopies {
             .try_for_each(|copy| self.forget(&copy))
     }
 
-    /// Deletes copies, the oldest first, while the disk `lacks_space`.
+    /// Deletes copies while the disk `lacks_space`, the oldest first. Each resource's first and last copy go after all others: a
+    /// rebuild that repeats must not push out the copy that it began with.
     pub fn give_way(&self, lacks_space: impl Fn() -> bool) -> io::Result<()> {
-        for copy in self.list()? {
+        let all = self.list()?;
+        let mut in_order = all.clone();
+        in_order.sort_by_key(|copy| {
+            let mut own = all.iter().filter(|other| other.owner == copy.owner);
+            own.next() == Some(copy) || own.next_back() == Some(copy)
+        });
+        for copy in in_order {
             if !lacks_space() {
                 break;
             }
@@ -269,6 +276,19 @@ mod tests {
         retired.forget(&gone[0]).unwrap();
         assert_eq!(owners(gone), [owner("a")]);
         assert_eq!(retired.gave_way().unwrap(), []);
+    }
+
+    #[test]
+    fn a_rebuild_that_repeats_leaves_its_first_copy() {
+        let (_node, retired) = node_with(&["a", "b", "a", "a", "a"]);
+        let before = retired.list().unwrap();
+        retired
+            .give_way(|| retired.list().unwrap().len() > 3)
+            .unwrap();
+        assert_eq!(
+            retired.list().unwrap(),
+            [0, 1, 4].map(|at| before[at].clone())
+        );
     }
 
     #[test]

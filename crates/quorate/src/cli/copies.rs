@@ -9,9 +9,9 @@ use super::ShowArgs;
 /// Options of `copies`.
 #[derive(Debug, Args)]
 pub(crate) struct CopiesArgs {
-    /// A DB instance, or a Multi-AZ DB cluster
+    /// A DB instance, cluster, table or cache, or `catalog`; KIND/NAME where a name is shared
     pub(crate) resource: String,
-    /// Replace this node's copy with a fresh one from the primary; the old one is retired
+    /// Replace this node's copy with a fresh one from the others; the old one is retired
     #[arg(long, value_name = "NODE")]
     pub(crate) rebuild: Option<NodeId>,
     /// Show what would be lost if this node's copy became the primary as it is
@@ -27,7 +27,7 @@ pub(crate) struct CopiesArgs {
 /// Options of `scrub`.
 #[derive(Debug, Args)]
 pub(crate) struct ScrubArgs {
-    /// A DB instance, or a Multi-AZ DB cluster
+    /// A DB instance, cluster or table, or `catalog`; KIND/NAME where a name is shared
     pub(crate) resource: String,
     #[command(flatten)]
     pub(crate) show: ShowArgs,

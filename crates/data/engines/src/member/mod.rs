@@ -8,5 +8,5 @@ mod paths;
 mod upgraded;
 
 pub use marker::{MemberMarker, MemberRole};
-pub use observations::{FlushedPosition, Request};
+pub use observations::{FlushedPosition, ReceivedTransaction, Request};
 pub use paths::{DataState, MemberPaths};

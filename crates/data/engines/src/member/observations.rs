@@ -1,8 +1,9 @@
-//! What a node has seen of a member's data, and what is still to be done to it. These files lie beside the data folder, so they
+//! A node's observations of a member's data, and the work that is still to be done on it. These files lie beside the data folder, so they
 //! outlast its damage.
 //!
 //! ```text
 //!   ROOT/flushed           a position up to which the engine's log was on this disk, and a checksum
+//!   ROOT/received          likewise the last transaction in a MySQL standby's relay log, with its source's server id
 //!   ROOT/scrub.json        the last scrub
 //!   ROOT/scrub-wanted      there until a scrub has ended
 //!   ROOT/rebuild-wanted    there until the data is replaced
@@ -13,7 +14,7 @@
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::paths::MemberPaths;
 use crate::account::EngineAccount;
@@ -22,6 +23,7 @@ use crate::error::EngineError;
 use crate::folder::fnv1a;
 
 const FORMAT: &str = "quorate-flushed 1";
+const RECEIVED_FORMAT: &str = "quorate-received 1";
 
 /// Something that is to be done to a member's data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,9 +44,49 @@ impl FlushedPosition {
     /// # Errors
     /// Any file system error.
     pub fn write(&self, position: u64) -> io::Result<()> {
-        self.0.write_all_at(line(position).as_bytes(), 0)?;
+        self.overwrite(&line(position))
+    }
+
+    /// Likewise, in the file of [`MemberPaths::open_received`].
+    ///
+    /// # Errors
+    /// Any file system error.
+    pub fn write_received(&self, received: ReceivedTransaction) -> io::Result<()> {
+        self.overwrite(&received.line())
+    }
+
+    fn overwrite(&self, line: &str) -> io::Result<()> {
+        self.0.write_all_at(line.as_bytes(), 0)?;
         self.0.sync_data()
     }
+}
+
+/// The last transaction that a follower has in its relay log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReceivedTransaction {
+    /// The server id of its source.
+    pub source: u32,
+    /// Its number there.
+    pub number: u64,
+}
+
+impl ReceivedTransaction {
+    fn line(self) -> String {
+        let numbers = format!("{:010} {:020}", self.source, self.number);
+        format!(
+            "{RECEIVED_FORMAT} {numbers} {:016x}\n",
+            fnv1a(numbers.as_bytes())
+        )
+    }
+}
+
+fn open(path: &Path) -> io::Result<FlushedPosition> {
+    let mut options = File::options();
+    options.write(true).create(true).mode(0o600);
+    options
+        .custom_flags(nix::libc::O_NOFOLLOW)
+        .open(path)
+        .map(FlushedPosition)
 }
 
 fn line(position: u64) -> String {
@@ -55,6 +97,10 @@ fn line(position: u64) -> String {
 impl MemberPaths {
     fn flushed(&self) -> PathBuf {
         self.root().join("flushed")
+    }
+
+    fn received(&self) -> PathBuf {
+        self.root().join("received")
     }
 
     /// The record of the last scrub of the present data.
@@ -75,12 +121,27 @@ impl MemberPaths {
     /// # Errors
     /// Any file system error.
     pub fn open_flushed(&self) -> io::Result<FlushedPosition> {
-        let mut options = File::options();
-        options.write(true).create(true).mode(0o600);
-        let file = options
-            .custom_flags(nix::libc::O_NOFOLLOW)
-            .open(self.flushed());
-        file.map(FlushedPosition)
+        open(&self.flushed())
+    }
+
+    /// Likewise, the file of the last transaction that was received.
+    ///
+    /// # Errors
+    /// Any file system error.
+    pub fn open_received(&self) -> io::Result<FlushedPosition> {
+        open(&self.received())
+    }
+
+    /// A transaction that the relay log is known to have reached. A file that is missing or damaged proves nothing.
+    #[must_use]
+    pub fn received_transaction(&self) -> Option<ReceivedTransaction> {
+        let text = fs::read_to_string(self.received()).ok()?;
+        let mut numbers = text.split(' ').skip(2);
+        let received = ReceivedTransaction {
+            source: numbers.next()?.parse().ok()?,
+            number: numbers.next()?.parse().ok()?,
+        };
+        (text == received.line()).then_some(received)
     }
 
     /// The position that the log is known to have reached. A file that is missing or damaged proves nothing.
@@ -96,7 +157,9 @@ impl MemberPaths {
     /// # Errors
     /// [`EngineError::Io`].
     pub fn forget_flushed(&self) -> Result<(), EngineError> {
-        durable::remove(&self.flushed()).map_err(EngineError::io("forget the log's position"))
+        let removed =
+            durable::remove(&self.received()).and_then(|()| durable::remove(&self.flushed()));
+        removed.map_err(EngineError::io("forget the log's position"))
     }
 
     /// Forgets what held only for data that is gone.

@@ -63,7 +63,8 @@ impl RedisPaths {
     }
 
     /// The folder of the append-only files.
-    pub(super) fn log_folder(&self) -> PathBuf {
+    #[must_use]
+    pub fn log_folder(&self) -> PathBuf {
         self.data().join("appendonlydir")
     }
 

@@ -4,13 +4,15 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use mysql_async::Row;
-use quorate_engines::{EngineError, ReplayWait, millis};
+use quorate_engines::{EngineError, ReceivedTransaction, ReplayWait, millis};
 
 use super::cascades::pass_cascade;
 use super::{mariadb, mysql};
 use crate::REPLICATION_USER;
 use crate::flavour::Flavour;
+use crate::gtid_set::GtidSet;
 use crate::running::RunningMysql;
+use crate::server::uuid;
 use crate::standby::standby_user;
 
 const POLL_EVERY: Duration = Duration::from_millis(20);
@@ -97,6 +99,14 @@ pub enum FollowerError {
     Applying(u32),
 }
 
+impl FollowerError {
+    /// Whether the applier has failed to read the relay log, by MariaDB's or MySQL's number for that.
+    #[must_use]
+    pub fn is_damaged_relay_log(self) -> bool {
+        matches!(self, FollowerError::Applying(1594 | 13121))
+    }
+}
+
 /// Starts replicating from `source` at the server's current position. Any relay log from an earlier source must already be
 /// applied.
 ///
@@ -137,6 +147,27 @@ pub async fn keep_applying(server: &RunningMysql) -> Result<Option<FollowState>,
         state.trouble = None;
     }
     Ok(Some(state))
+}
+
+/// The last whole transaction that a follower has received from its source; none if it has no source.
+pub(crate) async fn last_received(
+    server: &RunningMysql,
+) -> Result<Option<ReceivedTransaction>, EngineError> {
+    let rows = server
+        .ask("ask what is received", "SHOW REPLICA STATUS")
+        .await?;
+    let source = text(&rows, "Master_Server_Id").or(text(&rows, "Source_Server_Id"));
+    let Some(source) = source.and_then(|id| id.parse().ok()).filter(|id| *id != 0) else {
+        return Ok(None);
+    };
+    let number = match server.flavour() {
+        Flavour::Mariadb => text(&rows, "Gtid_IO_Pos")
+            .as_deref()
+            .and_then(mariadb::sequence),
+        Flavour::Mysql => text(&rows, "Retrieved_Gtid_Set")
+            .map(|set| GtidSet::parse(&set).last_of(&uuid(source).replace('-', ""))),
+    };
+    Ok(number.map(|number| ReceivedTransaction { source, number }))
 }
 
 /// Starts a follower's receiver again, which some errors end for good. Does nothing while it runs or reconnects.

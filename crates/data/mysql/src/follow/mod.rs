@@ -10,7 +10,7 @@ pub use follower::{
     FollowState, FollowerError, Source, apply_received, apply_rest, follow, follow_state,
     keep_applying, resume_receiving, stand_alone,
 };
-pub(crate) use follower::{set_delay, text};
+pub(crate) use follower::{last_received, set_delay, text};
 pub(crate) use mariadb::sequence;
 pub(crate) use mysql::client_tls;
 pub(crate) use mysql::{executed_by, transactions};

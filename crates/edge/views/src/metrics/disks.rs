@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use quorate_control::{Lease, Session};
 
 const KEY: &str = "node/disk";
+const RETIRED_KEY: &str = "node/retired";
 const MEASURE_EVERY: Duration = Duration::from_secs(5);
 
 #[derive(Serialize, Deserialize)]
@@ -42,4 +43,27 @@ pub async fn report_disk(folder: PathBuf, lease: Lease) {
         lease.observe(KEY, report.map(encode));
         tokio::time::sleep(MEASURE_EVERY).await;
     }
+}
+
+/// Reports in the node's session how many retired copies its disk holds.
+pub fn report_retired(lease: &Lease, count: usize) {
+    lease.observe(RETIRED_KEY, Some(count.to_string().into_bytes()));
+}
+
+/// The number of a node's retired copies. None if the node is down, or its release does not report it.
+pub(super) fn retired_copies(session: &Session) -> Option<u64> {
+    let report = session
+        .observed
+        .get(RETIRED_KEY)
+        .filter(|_| session.alive)?;
+    serde_json::from_slice(report).ok()
+}
+
+/// The number of copies that a node warns of as damaged. None if it is down.
+pub(super) fn damaged_copies(session: &Session) -> Option<u64> {
+    let subjects = session.warnings().into_keys();
+    let count = subjects
+        .filter(|it| it.starts_with("damage") || it == "set aside")
+        .count();
+    session.alive.then_some(count as u64)
 }

@@ -7,7 +7,7 @@ use quorate_control::{CatalogError, Remote};
 use quorate_dynamodb::survey::TableSurvey;
 
 use crate::metrics::backups::backups;
-use crate::metrics::disks::Disk;
+use crate::metrics::disks::{Disk, damaged_copies, retired_copies};
 use crate::metrics::family;
 use crate::metrics::resources::Resource;
 use crate::status::RegionStatus;
@@ -39,6 +39,14 @@ const DISK_SIZE: Family = (
     "node_disk_size_bytes",
     "Size of the file system that holds the node's folder.",
 );
+const DAMAGED: Family = (
+    "node_damaged_copies",
+    "Copies on the node that are known to be damaged, and are not yet replaced or removed.",
+);
+const RETIRED: Family = (
+    "node_retired_copies",
+    "Copies on the node that were replaced within the last day, and are kept.",
+);
 const BACKUP_LAG: Family = (
     "backup_lag_seconds",
     "Age of the latest point in time to which the resource can be restored.",
@@ -67,6 +75,8 @@ impl Samples {
             let disk = Disk::of(&session);
             samples.add(DISK_FREE, &labels, disk.as_ref().map(|d| d.free_bytes));
             samples.add(DISK_SIZE, &labels, disk.map(|d| d.size_bytes));
+            samples.add(DAMAGED, &labels, damaged_copies(&session));
+            samples.add(RETIRED, &labels, retired_copies(&session));
         }
         let catalog = remote.catalog();
         let now = UnixMillis::now();
@@ -127,6 +137,8 @@ pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, Samples
         COPIES_READY,
         DISK_FREE,
         DISK_SIZE,
+        DAMAGED,
+        RETIRED,
         BACKUP_LAG,
         BACKUP_FAILING,
     ] {

@@ -111,8 +111,8 @@ async fn commit(instance: &NamedInstance, node: &NodeId) -> anyhow::Result<()> {
     let catalog = instance.region.remote.catalog();
     let before = Draft::of(catalog.current_view().await?);
     let is_as_shown = |now: &Stored<Instance>| {
-        let shown = &instance.stored;
-        now.id == shown.id && now.record.topology.epoch == shown.record.topology.epoch
+        let first = &instance.stored;
+        now.id == first.id && now.record.topology.epoch == first.record.topology.epoch
     };
     let stored = before.list()?.into_iter().find(is_as_shown);
     let stored = stored.context("the DB instance has changed meanwhile: look again")?;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 
 use quorate_base::{AccountId, NodeId};
 use quorate_control::{NodeRecord, Stored};
@@ -13,8 +13,8 @@ use quorate_rds::model::{Instance, reported_name};
 
 use crate::cli::ShowArgs;
 
-/// A node verifies the log of a copy that does not run, which may take a while.
-const ANSWER_WAIT: Duration = Duration::from_secs(30);
+/// A node verifies the log of a copy that does not run, or writes a checkpoint, which may take a while.
+const ANSWER_WAIT: Duration = Duration::from_secs(600);
 
 /// A DB instance or a Multi-AZ DB cluster, with its region.
 pub(super) struct NamedInstance {
@@ -26,32 +26,27 @@ pub(super) struct NamedInstance {
 }
 
 impl NamedInstance {
-    pub(super) async fn find(show: &ShowArgs, name: &str) -> anyhow::Result<NamedInstance> {
-        let mut found = Vec::new();
-        for region in show.follow_regions()? {
-            let instances = region
-                .remote
-                .catalog()
-                .list::<Instance>()
-                .await?
-                .into_iter();
-            let named = instances.filter(|it| reported_name(&it.id).eq_ignore_ascii_case(name));
-            found.extend(named.map(|stored| (region.clone(), stored)));
-        }
-        if found.len() > 1 {
-            bail!("several resources are named {name}: choose a region with --region");
-        }
-        let (region, stored) = found.pop().with_context(|| {
-            format!("there is no DB instance or Multi-AZ DB cluster {name}. `quorate status` and `quorate volume` show the copies of other resources")
-        })?;
+    pub(super) async fn all_named(
+        show: &ShowArgs,
+        region: &GatewayRegion,
+        name: &str,
+    ) -> anyhow::Result<Vec<NamedInstance>> {
+        let account = load_config(&show.data.layout()?, None)?.account_id;
         let sessions = region.remote.sessions().await?.sessions.into_iter();
-        let alive = sessions.filter(|it| it.alive).map(|it| it.node).collect();
-        Ok(NamedInstance {
-            region,
+        let alive = Vec::from_iter(sessions.filter(|it| it.alive).map(|it| it.node));
+        let instances = region
+            .remote
+            .catalog()
+            .list::<Instance>()
+            .await?
+            .into_iter();
+        let named = instances.filter(|it| reported_name(&it.id).eq_ignore_ascii_case(name));
+        Ok(Vec::from_iter(named.map(|stored| NamedInstance {
+            region: region.clone(),
             stored,
-            account: load_config(&show.data.layout()?, None)?.account_id,
-            alive,
-        })
+            account: account.clone(),
+            alive: alive.clone(),
+        })))
     }
 
     pub(super) fn name(&self) -> &str {

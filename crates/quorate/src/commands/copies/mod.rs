@@ -1,7 +1,9 @@
-//! `copies` and `scrub`: the operator's tools for the copies of a DB instance (`docs/how-to/disasters.md`).
+//! `copies` and `scrub`: the operator's tools for the copies of a resource (`docs/how-to/disasters.md`).
 
 mod change;
 mod instance;
+mod replicated;
+mod resource;
 mod show;
 mod verify;
 

@@ -1,60 +1,73 @@
-//! `copies`: a table of an instance's copies.
+//! `copies`: a table of a resource's copies.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use anyhow::bail;
 use serde::Serialize;
 
 use quorate_base::{NodeId, UnixMillis};
+use quorate_disposal::RetiredCopy;
 use quorate_engines::WalPosition;
 use quorate_rds::agent::{CopyOrder, CopyState};
 use quorate_rds::model::Role;
 
 use super::change::{continue_from, rebuild};
 use super::instance::NamedInstance;
+use super::resource::NamedResource;
 use crate::cli::CopiesArgs;
 use crate::table::{print_json, print_table};
 
 #[derive(Serialize)]
-struct CopyRow {
-    node: NodeId,
-    role: &'static str,
-    position: Option<String>,
-    scrubbed_at: Option<UnixMillis>,
-    health: String,
+pub(super) struct CopyRow {
+    pub(super) node: NodeId,
+    pub(super) role: String,
+    pub(super) position: Option<String>,
+    pub(super) scrubbed_at: Option<UnixMillis>,
+    pub(super) health: String,
     /// Of a retired copy: where its files are on its node.
-    files: Option<PathBuf>,
+    pub(super) files: Option<PathBuf>,
+}
+
+impl CopyRow {
+    pub(super) fn retired(node: &NodeId, health: String, files: PathBuf) -> CopyRow {
+        CopyRow {
+            node: node.clone(),
+            role: String::from("retired"),
+            position: None,
+            scrubbed_at: None,
+            health,
+            files: Some(files),
+        }
+    }
+
+    pub(super) fn of_retired(node: &NodeId, copy: RetiredCopy) -> CopyRow {
+        CopyRow::retired(
+            node,
+            format!("retired at {}, because {}", copy.at, copy.why),
+            copy.files,
+        )
+    }
 }
 
 /// Shows the copies, or carries out the change that is asked for.
 pub(crate) async fn copies(args: CopiesArgs) -> anyhow::Result<()> {
-    let instance = NamedInstance::find(&args.show, &args.resource).await?;
-    if let Some(node) = &args.rebuild {
-        return rebuild(&instance, node).await;
-    }
-    if let Some(node) = &args.continue_from {
-        return continue_from(&instance, node, args.accept_loss).await;
-    }
-    let members = instance.stored.record.topology.members.keys();
-    let (mut rows, mut retired) = (Vec::new(), Vec::new());
-    for node in BTreeSet::from_iter(members.chain(&instance.alive)) {
-        let state = instance.ask(node, CopyOrder::Describe).await;
-        rows.extend(row_of(&instance, node, &state));
-        retired.extend(
-            state
-                .into_iter()
-                .flat_map(|state| state.retired)
-                .map(|copy| CopyRow {
-                    node: node.clone(),
-                    role: "retired",
-                    position: None,
-                    scrubbed_at: None,
-                    health: format!("retired at {}, because {}", copy.at, copy.why),
-                    files: Some(copy.files),
-                }),
-        );
-    }
-    rows.append(&mut retired);
+    let resource = NamedResource::find(&args.show, &args.resource).await?;
+    let mut rows = match (&resource, &args.rebuild, &args.continue_from) {
+        (NamedResource::Instance(it), Some(node), _) => return rebuild(it, node).await,
+        (NamedResource::Instance(it), _, Some(node)) => {
+            return continue_from(it, node, args.accept_loss).await;
+        }
+        (NamedResource::Instance(it), ..) => rows_of(it).await,
+        (NamedResource::Replicated(it), Some(node), _) => return it.rebuild(node).await,
+        (NamedResource::Replicated(_), _, Some(_)) => {
+            bail!(
+                "only a DB instance goes on from a named copy. For the others, see `quorate region survive`"
+            )
+        }
+        (NamedResource::Replicated(it), ..) => it.rows().await,
+    };
+    rows.sort_by_key(|row| row.files.is_some());
     if args.show.json {
         return print_json(&rows);
     }
@@ -63,7 +76,7 @@ pub(crate) async fn copies(args: CopiesArgs) -> anyhow::Result<()> {
         let files = row.files.map(|files| format!(": {}", files.display()));
         [
             row.node.to_string(),
-            row.role.to_owned(),
+            row.role,
             or_dash(row.position),
             or_dash(row.scrubbed_at.map(|at| at.to_string())),
             row.health + &files.unwrap_or_default(),
@@ -74,6 +87,18 @@ pub(crate) async fn copies(args: CopiesArgs) -> anyhow::Result<()> {
         cells.collect(),
     );
     Ok(())
+}
+
+async fn rows_of(instance: &NamedInstance) -> Vec<CopyRow> {
+    let members = instance.stored.record.topology.members.keys();
+    let mut rows = Vec::new();
+    for node in BTreeSet::from_iter(members.chain(&instance.alive)) {
+        let state = instance.ask(node, CopyOrder::Describe).await;
+        rows.extend(row_of(instance, node, &state));
+        let retired = state.into_iter().flat_map(|state| state.retired);
+        rows.extend(retired.map(|copy| CopyRow::of_retired(node, copy)));
+    }
+    rows
 }
 
 /// The row of a node's member; none if it has none.
@@ -92,7 +117,7 @@ fn row_of(
     let position = known.and_then(|state| state.position);
     Some(CopyRow {
         node: node.clone(),
-        role,
+        role: role.to_owned(),
         position: position.map(|at| match instance.counts_bytes() {
             true => WalPosition(at).to_string(),
             false => format!("transaction {at}"),

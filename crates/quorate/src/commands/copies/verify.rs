@@ -1,4 +1,4 @@
-//! `scrub`: has all copies of an instance verified, and waits for the result.
+//! `scrub`: has all copies of a resource verified, and waits for the result.
 
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use quorate_base::NodeId;
 use quorate_rds::agent::{CopyOrder, ScrubRecord};
 
 use super::instance::NamedInstance;
+use super::resource::NamedResource;
 use crate::cli::ScrubArgs;
 use crate::table::{print_json, print_table};
 
@@ -24,10 +25,19 @@ struct ScrubRow {
 
 /// Fails unless every copy was read and is intact.
 pub(crate) async fn scrub(args: ScrubArgs) -> anyhow::Result<()> {
-    let instance = NamedInstance::find(&args.show, &args.resource).await?;
+    let instance = match NamedResource::find(&args.show, &args.resource).await? {
+        NamedResource::Instance(instance) => instance,
+        NamedResource::Replicated(resource) => return resource.scrub(args.show.json).await,
+    };
     let mut rows = Vec::new();
     // One after the other, and the primary last: a damaged primary fails over, which would interrupt the others.
     let topology = &instance.stored.record.topology;
+    // A follower can write its pages only up to a checkpoint of its primary.
+    for node in topology.primary.iter().chain(topology.followers()) {
+        if let Err(error) = instance.ask(node, CopyOrder::PrepareScrub).await {
+            tracing::debug!(%error, "the scrub reports a copy that does not answer");
+        }
+    }
     for node in topology.followers().chain(&topology.primary) {
         let scrubbed = scrub_on(&instance, node).await;
         rows.push(ScrubRow {
@@ -47,7 +57,7 @@ pub(crate) async fn scrub(args: ScrubArgs) -> anyhow::Result<()> {
     let is_intact = |row: &ScrubRow| {
         row.scrub
             .as_ref()
-            .is_some_and(|it| it.report.bad.is_empty())
+            .is_some_and(|it| it.report.bad.is_empty() && it.report.omission.is_none())
     };
     let name = instance.name();
     ensure!(
@@ -82,12 +92,19 @@ fn cells_of(row: &ScrubRow) -> [String; 3] {
             format!("not read: {why}"),
         ];
     };
-    let result = match (report.bad.as_slice(), report.unchecked_files) {
-        ([], 0) => String::from("intact"),
-        ([], files) => {
+    let result = match (
+        report.bad.as_slice(),
+        report.unchecked_files,
+        &report.omission,
+    ) {
+        ([], _, Some(why)) => {
+            format!("the checksums are right, but lost pages were not looked for: {why}")
+        }
+        ([], 0, _) => String::from("intact"),
+        ([], files, _) => {
             format!("intact, but {files} compressed, encrypted or new files were passed over")
         }
-        (bad, _) => format!(
+        (bad, ..) => format!(
             "damaged: {}",
             Vec::from_iter(bad.iter().map(ToString::to_string)).join("; ")
         ),

@@ -67,7 +67,9 @@ async fn empty(admin: &AdminFolder, region: &GatewayRegion, node: &NodeId) -> an
     ));
     let mut reported = Vec::new();
     loop {
-        let left = patiently(|| left_on(&catalog, node)).await?;
+        let heard = Heard::from(region).await;
+        let is_down = heard.is_ok_and(|heard| heard.session(node).is_none());
+        let left = patiently(|| left_on(&catalog, node, is_down)).await?;
         if left.is_empty() {
             say(&format!("Nothing is left on {node}."));
             return Ok(());

@@ -7,14 +7,22 @@ use quorate_elasticache::model::{Cache, CacheKind, Shard};
 use quorate_rds::clusters::model::{Cluster, Group, Volume};
 use quorate_rds::model::{Desired, Instance, cluster_named};
 
-/// A short description of each resource that remains on the node.
-pub(super) async fn left_on(catalog: &Catalog, node: &NodeId) -> Result<Vec<String>, CatalogError> {
+/// A short description of each resource that remains on the node, with what it waits for if that takes the operator.
+pub(super) async fn left_on(
+    catalog: &Catalog,
+    node: &NodeId,
+    is_down: bool,
+) -> Result<Vec<String>, CatalogError> {
     let mut left = Vec::new();
     for stored in catalog.list::<Instance>().await? {
         let instance = &stored.record;
         if instance.topology.members.contains_key(node) {
             let why = match instance.desired {
                 Desired::Stopped => ", which is stopped: start it, so that it can move",
+                _ if is_down && instance.topology.members.len() == 1 => {
+                    ", whose only copy is on this node, which is down: start the node, or restore the instance to a point in time \
+                     and delete it"
+                }
                 _ => "",
             };
             let what = match cluster_named(&stored.id) {

@@ -53,6 +53,17 @@ pub fn databases(folder: &Path) -> Vec<PathBuf> {
     vec![items_folder(folder), log_folder(folder).join("log")]
 }
 
+/// The item store or the Raft log, if a folder that was whole has lost just one of them. Opening it would remove the other.
+#[must_use]
+pub fn missing_half(folder: &Path) -> Option<PathBuf> {
+    let (items, log) = (items_folder(folder), log_folder(folder));
+    match (folder.join("home").exists(), items.exists(), log.exists()) {
+        (true, true, false) => Some(log),
+        (true, false, true) => Some(items),
+        _ => None,
+    }
+}
+
 /// Makes a stopped node the only Raft voter of all its partitions. Blocks.
 ///
 /// # Errors

@@ -34,6 +34,6 @@ mod transactions;
 mod writes;
 
 pub use heat::HeatLimits;
-pub use home::{databases, leave_alone};
+pub use home::{databases, leave_alone, missing_half};
 pub use machine::SplitDone;
 pub use partition_host::{HostConfig, HostError, PartitionHost};

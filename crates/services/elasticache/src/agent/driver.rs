@@ -61,6 +61,7 @@ impl Driven for Member {
         }
         if self.engine.is_none() {
             self.distrust_older_disk(&cache).await?;
+            self.verify_log(&cache).await?;
         }
         if let Some(why) = ended {
             self.note_failure(&cache, &record, why).await?;

@@ -3,6 +3,9 @@
 
 use std::time::{Duration, Instant};
 
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
 use quorate_control::Stored;
 use quorate_engines::{EngineError, ExitKind};
 
@@ -10,7 +13,7 @@ use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::agent::wanted;
 use crate::events;
-use crate::model::{Cache, Member as MemberRecord};
+use crate::model::{Cache, Member as MemberRecord, Shard};
 use crate::offerings::Directive;
 
 /// The initial backoff; it doubles with each attempt.
@@ -20,6 +23,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 const STARTED_AFTER: Duration = Duration::from_secs(10);
 /// How long a cache server must keep failing to start before users are notified, so that a briefly full disk causes no event.
 const NOTIFY_AFTER: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The limits on the lines and characters quoted from an engine's log.
 const LINES_MAX: usize = 3;
 const CHARACTERS_MAX: usize = 400;
@@ -41,6 +46,8 @@ pub(crate) struct Failing {
     last: Instant,
     why: String,
     is_notified: bool,
+    /// Whether the member has already given up its files for these failures.
+    is_emptied: bool,
     given: Given,
 }
 
@@ -81,6 +88,7 @@ impl Member {
                 last: now,
                 why,
                 is_notified: false,
+                is_emptied: false,
                 given,
             },
         };
@@ -96,6 +104,38 @@ impl Member {
         self.host.record_event(cache, &message).await?;
         failing.is_notified = true;
         Ok(())
+    }
+
+    /// Retires the files of a replica that keeps ending at its start while its primary runs, once. They may be damaged.
+    pub(crate) async fn empty_failing_replica(
+        &mut self,
+        cache: &Stored<Cache>,
+        shard: &Shard,
+    ) -> Result<(), StepError> {
+        let is_due = self
+            .failing
+            .as_ref()
+            .is_some_and(|it| it.is_notified && !it.is_emptied);
+        let primary = shard
+            .primary_member()
+            .filter(|_| is_due && shard.primary != Some(self.id.member));
+        let Some(address) = primary.and_then(|primary| primary.address) else {
+            return Ok(());
+        };
+        if !matches!(
+            timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await,
+            Ok(Ok(_))
+        ) {
+            return Ok(());
+        }
+        self.discard(&self.replaced("its engine did not start on it"))
+            .await?;
+        if let Some(failing) = &mut self.failing {
+            (failing.is_emptied, failing.pause) = (true, PAUSE_MIN);
+        }
+        let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
+        let message = format!("The copy of {name} may be damaged, and is rebuilt from its primary");
+        Ok(self.host.record_event(cache, &message).await?)
     }
 
     /// Forgets earlier failures once the engine has run for a while.

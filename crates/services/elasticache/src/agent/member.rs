@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 use quorate_base::Epoch;
 use quorate_control::{Progress, QUEUED, Stored};
@@ -21,6 +22,7 @@ use crate::agent::driver::StepError;
 use crate::agent::engine::{Engine, Server};
 use crate::agent::failing::{Failing, early_end, in_short};
 use crate::agent::host::AgentHost;
+use crate::agent::log_check::LogState;
 use crate::agent::marker::Marker;
 use crate::agent::metrics::Measured;
 use crate::agent::snapshot::Taking;
@@ -69,6 +71,9 @@ pub(crate) struct Member {
     pub(crate) cluster: ClusterNotes,
     pub(crate) death_watch: DeathWatch,
     pub(crate) measured: Measured,
+    pub(crate) log_state: LogState,
+    /// The task that records the extent of the append-only files, while a durable engine runs.
+    pub(crate) recorder: JoinSet<()>,
     /// Notified when a Redis Sentinel on this host announces a new primary.
     pub(crate) turns: watch::Receiver<()>,
 }
@@ -86,6 +91,8 @@ impl Member {
             turns: host.turns.subscribe(),
             death_watch: DeathWatch::default(),
             measured: Measured::default(),
+            log_state: LogState::Unverified,
+            recorder: JoinSet::new(),
             host,
             id,
             engine: None,
@@ -118,6 +125,8 @@ impl Member {
 
     pub(crate) fn drop_engine(&mut self) {
         self.engine = None;
+        self.recorder = JoinSet::new();
+        self.log_state = LogState::Unverified;
         self.down_since = Instant::now();
         self.lost_since = None;
         self.uncovered = false;
@@ -276,6 +285,9 @@ impl Member {
                         tracing::warn!(member = %self.id.folder(), %why, "an engine did not start");
                         self.send_report(shard, EngineState::Down, Some(why.clone()));
                         self.note_failure(cache, record, why).await?;
+                        if matches!(e, StepError::Engine(EngineError::ExitedEarly { .. })) {
+                            self.empty_failing_replica(cache, shard).await?;
+                        }
                         return Ok(Progress::Waiting);
                     }
                     other => other?,
@@ -362,7 +374,7 @@ impl Member {
         Owner::Cache(self.id.resource_id.clone())
     }
 
-    fn replaced(&self, why: &str) -> Disposal {
+    pub(super) fn replaced(&self, why: &str) -> Disposal {
         Disposal::Replaced {
             retired: self.retired(),
             owner: self.owner(),
@@ -371,7 +383,7 @@ impl Member {
     }
 
     /// Stops the cache server and disposes of its folder.
-    async fn discard(&mut self, disposal: &Disposal) -> Result<(), StepError> {
+    pub(super) async fn discard(&mut self, disposal: &Disposal) -> Result<(), StepError> {
         if let Some(engine) = &self.engine {
             engine.process().kill().await;
         }

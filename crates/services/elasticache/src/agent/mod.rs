@@ -16,6 +16,7 @@ mod handover;
 mod host;
 mod host_faults;
 mod in_sync;
+mod log_check;
 mod log_delivery;
 mod logins;
 mod loss;

@@ -44,6 +44,7 @@ impl Member {
         self.send_report(shard, EngineState::Starting, None);
         let cluster_mode = cache.record.settings.cluster_mode;
         let listen = self.settle(record, cluster_mode)?;
+        self.prepare_log(&cache.record, shard)?;
         let set = wanted::group_settings(self.host.catalog.view(), &cache.record)?;
         let directives = wanted::directives(&cache.record, &set);
         let ended = Marker::read(&self.root)?.filter(|marker| marker.is_whole);
@@ -108,6 +109,9 @@ impl Member {
                 return self.note_restore_failure(cache, e.into()).await;
             }
             other => other?,
+        }
+        if durable.is_some() {
+            self.record_log()?;
         }
         self.report_loss(cache, record, leads);
         self.report_refused(cache).await?;

@@ -22,6 +22,8 @@ pub const COPY_METHOD: &str = "rds.copy";
 pub enum CopyOrder {
     /// Nothing.
     Describe,
+    /// Write its changed pages, so that a scrub of any copy can judge them.
+    PrepareScrub,
     /// Verify its pages now.
     Scrub,
     /// Replace it with a fresh copy.
@@ -73,6 +75,7 @@ async fn answer(host: &Arc<AgentHost>, id: &str, order: CopyOrder) -> Result<Cop
     let (member, engine) = (super::run::member(host, id)?, assignment.engine());
     let (holds_data, runs) = (engine.holds_data(&member)?, host.server_of(id).is_some());
     match order {
+        CopyOrder::PrepareScrub if runs => engine.prepare_scrub(&member).await?,
         CopyOrder::Scrub if runs => member.paths.ask_for(Request::Scrub, &host.account)?,
         CopyOrder::Rebuild if holds_data => {
             member.paths.ask_for(Request::Rebuild, &host.account)?

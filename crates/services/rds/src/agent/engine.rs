@@ -2,6 +2,7 @@
 //! rest of the agent calls only these.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -12,7 +13,7 @@ use quorate_engines::{
     Checksums, Comparison, EngineAccount, EngineError, LogPlace, MemberPaths, SettingInfo,
     SqlServer, UpgradeTool,
 };
-use quorate_integrity::{LogScan, PageFormat};
+use quorate_integrity::{BadPage, LogScan, PageFormat};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
@@ -62,6 +63,9 @@ pub(crate) trait InstanceEngine: Sync {
         assignment: &Assignment,
     ) -> Result<Option<LogScan>, StepError>;
 
+    /// Whether a standby's files lack log that it had received, and that crash recovery does not read.
+    async fn lacks_received_log(&self, member: &Member) -> Result<bool, StepError>;
+
     /// Writes the archived log from the position `from` on into the member's own log. False if that cannot be done.
     async fn mend_log(
         &self,
@@ -77,6 +81,18 @@ pub(crate) trait InstanceEngine: Sync {
         member: &Member,
         assignment: &Assignment,
     ) -> Result<Option<&'static dyn PageFormat>, StepError>;
+
+    /// What a running member lacks although no checksum shows it, in all files or in those that are named.
+    async fn lost_pages(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        only: Option<&[PathBuf]>,
+        bytes_per_s: u64,
+    ) -> Result<Vec<BadPage>, StepError>;
+
+    /// Has a running member write its changed pages, if [`InstanceEngine::lost_pages`] can then judge more of them.
+    async fn prepare_scrub(&self, member: &Member) -> Result<(), StepError>;
 
     /// The end of the WAL or binlog in the member's data folder, as far as `scan` has found it intact; none if it cannot be
     /// determined from the files.

@@ -16,7 +16,7 @@ use crate::agent::archiver::Archiving;
 use crate::agent::certificates::Certificates;
 use crate::agent::engine::Server;
 use crate::agent::fence::forward_lease;
-use crate::agent::flushed::record_flushed;
+use crate::agent::flushed::{record_flushed, record_received};
 use crate::agent::host::AgentHost;
 use crate::agent::mysql::Mirroring;
 use crate::agent::postgres::{Growing, Tries};
@@ -257,14 +257,19 @@ impl Member {
         let server = engine.server.clone();
         let space = self.data.temporary_space.subscribe();
         self.quota = Some(Quota::start(&self.host, &self.resource_id, server, space));
-        self.start_checks(engine.server.clone());
+        self.start_checks(engine.server.clone(), engine.leads);
         self.engine = Some(engine);
         self.crashed = false;
         self.storage_full = false;
         self.stream.started();
     }
 
-    fn start_checks(&mut self, server: Server) {
+    fn start_checks(&mut self, server: Server, leads: bool) {
+        if !leads {
+            let (host, server, paths) = (self.host.clone(), server.clone(), self.paths.clone());
+            self.checks
+                .spawn(async move { record_received(&host, &server, &paths).await });
+        }
         let host = self.host.clone();
         match self.paths.open_flushed() {
             Ok(file) => {

@@ -26,6 +26,7 @@ impl AgentHost {
         crate::agent::log_check::route(self, router);
         crate::agent::copies::route(self, router);
         crate::agent::scrub::route(self, router);
+        crate::agent::postgres::route_page_versions(self, router);
     }
 
     fn copy_folder(&self, resource_id: &str) -> PathBuf {

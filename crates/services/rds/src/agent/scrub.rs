@@ -1,6 +1,6 @@
 //! Verifies a running member's pages in the background, and has a damaged copy replaced (`docs/design/damage.md`).
 //!
-//! Invariant: a copy is given up only after the copy that would replace it has been read, and is intact where this one is not.
+//! Invariant: a copy is given up only after the copy that would replace it has been read whole, and is intact.
 
 use std::io;
 use std::path::PathBuf;
@@ -23,8 +23,8 @@ use crate::agent::host::AgentHost;
 use crate::agent::member::Member;
 use crate::model::{EventCategory, Role, reported_name};
 
-const VERIFY_METHOD: &str = "rds.verify-files";
-const VERIFY_TIMEOUT: Duration = Duration::from_secs(3_600);
+const VERIFY_METHOD: &str = "rds.verify-copy";
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 const ROUTINE_BYTES_PER_S: u64 = 32 << 20;
 /// The rate of a scrub that somebody waits for.
@@ -46,27 +46,20 @@ pub struct ScrubRecord {
     pub report: ScrubReport,
 }
 
-/// Registers the RPC with which a damaged copy asks whether this node's copy is intact in the same files.
+/// Registers the RPC with which a damaged copy asks whether this node's copy is intact.
 pub(super) fn route(host: &Arc<AgentHost>, router: &mut Router) {
     let host = host.clone();
-    router.on(
-        VERIFY_METHOD,
-        move |_: Requester, (id, files): (String, Vec<PathBuf>)| {
-            let host = host.clone();
-            async move {
-                is_intact(&host, &id, files)
-                    .await
-                    .map_err(|error| error.to_string())
-            }
-        },
-    );
+    router.on(VERIFY_METHOD, move |_: Requester, id: String| {
+        let host = host.clone();
+        async move {
+            is_intact(&host, &id)
+                .await
+                .map_err(|error| error.to_string())
+        }
+    });
 }
 
-async fn is_intact(
-    host: &Arc<AgentHost>,
-    id: &str,
-    files: Vec<PathBuf>,
-) -> Result<bool, StepError> {
+async fn is_intact(host: &Arc<AgentHost>, id: &str) -> Result<bool, StepError> {
     let member = super::run::member(host, id)?;
     let is_damaged = member
         .last_scrub()
@@ -74,8 +67,12 @@ async fn is_intact(
     if is_damaged || host.server_of(id).is_none() {
         return Ok(false);
     }
-    let report = member.scrub(Some(files), URGENT_BYTES_PER_S).await?;
-    Ok(report.bad.is_empty())
+    let is_intact = member.scrub(None, URGENT_BYTES_PER_S).await?.bad.is_empty();
+    if !is_intact {
+        // Its own scrub records and reports that.
+        member.paths.ask_for(Request::Scrub, &host.account)?;
+    }
+    Ok(is_intact)
 }
 
 /// A node's warning about a damaged copy, which ends with its engine.
@@ -160,27 +157,24 @@ impl Member {
         Ok(self.paths.withdraw(Request::Scrub)?)
     }
 
-    /// Asks for a rebuild if the files are still damaged, and intact in the other copy. Returns a warning while they are damaged.
+    /// Asks for a rebuild if the files are still damaged, and the other copy is intact. Returns a warning while they are damaged.
     async fn replace_if_damaged(
         &self,
         last: &mut ScrubRecord,
     ) -> Result<Option<String>, StepError> {
         let files = Vec::from_iter(last.report.bad.iter().map(|bad| bad.file.clone()));
-        last.report.bad = self
-            .scrub(Some(files.clone()), URGENT_BYTES_PER_S)
-            .await?
-            .bad;
+        last.report.bad = self.scrub(Some(files), URGENT_BYTES_PER_S).await?.bad;
         let Some(bad) = last.report.bad.first() else {
             self.paths.withdraw(Request::Rebuild)?;
             return Ok(self.record_scrub(last).map(|()| None)?);
         };
         let assignment = self.assignment()?;
         let is_replaceable = match self.other_copy(&assignment) {
+            Some(_) if self.paths.is_asked_for(Request::Rebuild) => true,
             Some((node, id)) => {
-                let question = (id, files);
                 let answer = self
                     .host
-                    .call(&node, VERIFY_METHOD, &question, VERIFY_TIMEOUT)
+                    .call(&node, VERIFY_METHOD, &id, VERIFY_TIMEOUT)
                     .await;
                 answer
                     .inspect_err(|error| tracing::warn!(%error, "the other copy was not verified"))
@@ -202,10 +196,13 @@ impl Member {
     }
 
     /// The node and the resource id of the copy that this one would be rebuilt from.
-    fn other_copy(&self, assignment: &Assignment) -> Option<(NodeId, String)> {
+    pub(super) fn other_copy(&self, assignment: &Assignment) -> Option<(NodeId, String)> {
         let own = &assignment.instance().topology;
         let (node, id) = match (own.role_of(&self.host.config.node)?, &assignment.source) {
-            (Role::Standby, _) => (own.primary.as_ref()?, &self.resource_id),
+            (Role::Standby, _) => (
+                own.primary.as_ref().filter(|_| own.is_serving())?,
+                &self.resource_id,
+            ),
             (Role::Primary, None) => (own.standby().filter(|_| own.in_sync)?.0, &self.resource_id),
             (Role::Primary, Some(source)) => {
                 (source.topology.primary.as_ref()?, &source.resource_id)
@@ -222,10 +219,11 @@ impl Member {
         bytes_per_s: u64,
     ) -> Result<ScrubReport, StepError> {
         let assignment = self.assignment()?;
-        let Some(format) = assignment.engine().page_format(self, &assignment).await? else {
+        let engine = assignment.engine();
+        let Some(format) = engine.page_format(self, &assignment).await? else {
             return Ok(ScrubReport::default());
         };
-        let (data, wanted) = (self.paths.data(), Arc::new(()));
+        let (data, named, wanted) = (self.paths.data(), only.clone(), Arc::new(()));
         let is_wanted = Arc::downgrade(&wanted);
         let report = blocking(move || {
             let scrubber = Scrubber {
@@ -235,22 +233,36 @@ impl Member {
                 is_cancelled: &|| is_wanted.strong_count() == 0,
             };
             let mut files = format.files(&data)?;
-            files.retain(|file| only.as_ref().is_none_or(|only| only.contains(file)));
+            files.retain(|file| named.as_ref().is_none_or(|only| only.contains(file)));
             scrubber.scrub_files(&files)
         });
-        Ok(report.await.map_err(EngineError::io("verify the pages"))?)
+        let mut report = report.await.map_err(EngineError::io("verify the pages"))?;
+        // An engine may end itself on a bad page, so it is asked only about files that have none.
+        if report.bad.is_empty() {
+            match engine
+                .lost_pages(self, &assignment, only.as_deref(), bytes_per_s)
+                .await
+            {
+                Ok(lost) => report.bad = lost,
+                // Files that are suspected stay so until they are cleared.
+                Err(error) if only.is_some() => return Err(error),
+                Err(error) => report.omission = Some(error.to_string()),
+            }
+        }
+        Ok(report)
     }
 
     /// Has all copies of the instance scrubbed, because a backup has met a bad page in one of them.
     pub(super) fn scrub_all_copies(&self, assignment: &Assignment) -> Result<(), EngineError> {
-        for node in assignment.instance().topology.followers().cloned() {
-            let (host, question) = (
+        for node in assignment.instance().topology.followers() {
+            let (host, node, question) = (
                 self.host.clone(),
+                node.clone(),
                 (self.resource_id.clone(), CopyOrder::Scrub),
             );
             tokio::spawn(async move {
-                let asked = host.call::<_, CopyState>(&node, COPY_METHOD, &question, CALL_TIMEOUT);
-                if let Err(error) = asked.await {
+                let answer = host.call::<_, CopyState>(&node, COPY_METHOD, &question, CALL_TIMEOUT);
+                if let Err(error) = answer.await {
                     tracing::warn!(%error, "a copy that may be damaged waits for its routine scrub");
                 }
             });

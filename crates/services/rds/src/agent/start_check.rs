@@ -67,6 +67,12 @@ impl Member {
         let mut found = RecoveryFacts {
             scan: scan.map_err(unknown).ok().flatten(),
             flushed: self.paths.flushed_position(),
+            lacks_received: assignment
+                .engine()
+                .lacks_received_log(self)
+                .await
+                .map_err(unknown)
+                == Ok(true),
             has_other_copy: !facts.leads
                 || topology.in_sync
                 || topology.intact_predecessor().is_some(),

@@ -11,6 +11,8 @@ pub struct RecoveryFacts {
     pub scan: Option<LogScan>,
     /// A position that this copy's log is known to have reached.
     pub flushed: Option<u64>,
+    /// Whether a standby's relay log ends before a transaction that it had received.
+    pub lacks_received: bool,
     /// Whether the log ends before what was archived from it.
     pub is_behind_archive: bool,
     /// Whether the log ends before that of the standby in sync.
@@ -24,6 +26,8 @@ pub struct RecoveryFacts {
 pub enum Shortfall {
     /// Its intact log ends this many bytes before a position that it had flushed.
     BeforeFlushed(u64),
+    /// Its relay log has lost its end.
+    BeforeReceived,
     /// Its intact log ends before the archived log.
     BeforeArchive,
     /// Its intact log ends before the standby's.
@@ -39,6 +43,9 @@ impl fmt::Display for Shortfall {
                 f,
                 "at least the last {bytes} bytes of its log cannot be replayed"
             ),
+            Shortfall::BeforeReceived => {
+                f.write_str("its relay log lacks transactions that it had received")
+            }
             Shortfall::BeforeArchive => f.write_str("its log ends before the archived log"),
             Shortfall::BeforeStandby => f.write_str("its log ends before the standby's"),
             Shortfall::Hole => f.write_str("its log has a bad record, with intact ones after it"),
@@ -52,11 +59,14 @@ pub fn decide_shortfall(facts: RecoveryFacts) -> Option<Shortfall> {
     let missing = facts.scan.zip(facts.flushed);
     match missing.map(|(scan, flushed)| flushed.saturating_sub(scan.end)) {
         Some(bytes @ 1..) => Some(Shortfall::BeforeFlushed(bytes)),
+        _ if facts.lacks_received => Some(Shortfall::BeforeReceived),
         _ if facts.is_behind_archive => Some(Shortfall::BeforeArchive),
         _ if facts.is_behind_standby => Some(Shortfall::BeforeStandby),
         // A hole beyond all that is known as flushed may be a torn write, which nobody had acknowledged. That doubt is worth a
-        // rebuild, but must not stop an only copy after every power cut.
-        _ => (has_hole(facts) && facts.has_other_copy).then_some(Shortfall::Hole),
+        // rebuild, but must not stop an only copy after every power cut. A copy that has never run has acknowledged nothing, and
+        // the next one would look the same.
+        _ => (has_hole(facts) && facts.has_other_copy && facts.flushed.is_some())
+            .then_some(Shortfall::Hole),
     }
 }
 
@@ -122,7 +132,12 @@ mod tests {
             is_behind_standby: true,
             ..unknown
         };
+        let fresh = RecoveryFacts {
+            flushed: None,
+            ..facts(60, true, true)
+        };
         assert_eq!(decide_shortfall(unknown), None);
+        assert_eq!(decide_shortfall(fresh), None);
         assert_eq!(decide_shortfall(archive), Some(Shortfall::BeforeArchive));
         assert_eq!(decide_shortfall(standby), Some(Shortfall::BeforeStandby));
     }

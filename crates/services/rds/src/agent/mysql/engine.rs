@@ -1,6 +1,7 @@
 //! Implements the RDS agent's engine traits for MySQL and MariaDB.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -8,10 +9,10 @@ use quorate_backup::LogRun;
 use quorate_control::Progress;
 use quorate_engines::trial::TrialBench;
 use quorate_engines::{
-    Checksums, Comparison, EngineAccount, EngineError, LogPlace, MemberPaths, SettingInfo,
-    UpgradeTool,
+    Checksums, Comparison, EngineAccount, EngineError, LogPlace, MemberPaths, MemberRole,
+    SettingInfo, UpgradeTool,
 };
-use quorate_integrity::{InnodbPages, LogScan, PageFormat};
+use quorate_integrity::{BadPage, InnodbPages, LogScan, PageFormat};
 use quorate_mysql::{
     MysqlPaths, MysqlUpgradeTool, RunningMysql, admin_password, check_data, describe_mysql,
     last_transaction, log_ends_before, scan_logs,
@@ -76,6 +77,22 @@ impl InstanceEngine for Mysql {
         read_log(move || scan_logs(&data)).await
     }
 
+    async fn lacks_received_log(&self, member: &Member) -> Result<bool, StepError> {
+        let is_standby = member
+            .marker()?
+            .is_some_and(|it| it.role == MemberRole::Standby);
+        let Some(received) = member.paths.received_transaction().filter(|_| is_standby) else {
+            return Ok(false);
+        };
+        let data = member.mysql_paths()?.data();
+        let last = read_log(move || last_transaction(&data, received.source)).await;
+        let unreadable =
+            |error: &StepError| tracing::warn!(%error, "a standby's log cannot be read");
+        Ok(!last
+            .inspect_err(unreadable)
+            .is_ok_and(|last| last >= received.number))
+    }
+
     async fn mend_log(
         &self,
         _member: &Member,
@@ -93,6 +110,23 @@ impl InstanceEngine for Mysql {
         _assignment: &Assignment,
     ) -> Result<Option<&'static dyn PageFormat>, StepError> {
         Ok(Some(&InnodbPages))
+    }
+
+    async fn lost_pages(
+        &self,
+        member: &Member,
+        _assignment: &Assignment,
+        only: Option<&[PathBuf]>,
+        _bytes_per_s: u64,
+    ) -> Result<Vec<BadPage>, StepError> {
+        match member.host.mysql_server(&member.resource_id) {
+            Some(server) => Ok(server.unopenable_tables(only).await?),
+            None => Ok(Vec::new()),
+        }
+    }
+
+    async fn prepare_scrub(&self, _member: &Member) -> Result<(), StepError> {
+        Ok(())
     }
 
     async fn log_end(

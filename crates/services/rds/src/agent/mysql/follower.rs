@@ -123,13 +123,8 @@ impl Member {
         {
             return Ok(Progress::Done);
         }
-        if let Some(FollowerError::Applying(code)) = state.and_then(|state| state.trouble)
-            && !is_replica
-        {
-            // This standby's applier has stopped, so no commit may rely on it. Stop its receiver: it then acknowledges nothing, and
-            // the primary continues without it.
-            apply_received(server).await?;
-            self.report_stopped_applier(assignment, code).await?;
+        if !is_replica && self.heed_stopped_applier(assignment, server, state).await? {
+            return Ok(Progress::Done);
         }
         self.set_state(assignment, MemberState::Running, None)
             .await?;
@@ -149,6 +144,33 @@ impl Member {
             return self.seed(assignment, upstream).await;
         }
         self.keep_receiving(assignment, facts, server, state).await
+    }
+
+    /// Keeps commits from relying on a standby whose applier has stopped. Returns true if that has given the copy up.
+    async fn heed_stopped_applier(
+        &self,
+        assignment: &Assignment,
+        server: &RunningMysql,
+        state: Option<FollowState>,
+    ) -> Result<bool, StepError> {
+        let Some(error @ FollowerError::Applying(code)) = state.and_then(|state| state.trouble)
+        else {
+            return Ok(false);
+        };
+        if error.is_damaged_relay_log()
+            && !assignment
+                .instance()
+                .topology
+                .is_behind(&self.host.config.node)
+        {
+            self.give_up_copy(assignment, false, "its relay log cannot be read")
+                .await?;
+            return Ok(true);
+        }
+        // Stop its receiver: it then acknowledges nothing, and the primary continues without it.
+        apply_received(server).await?;
+        self.report_stopped_applier(assignment, code).await?;
+        Ok(false)
     }
 
     /// Returns whether a user has paused this replica's replication, and records that in the catalog for the API's status.

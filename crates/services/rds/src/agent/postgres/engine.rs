@@ -1,6 +1,7 @@
 //! Implements the RDS agent's engine traits for PostgreSQL.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -11,7 +12,7 @@ use quorate_engines::{
     Checksums, Comparison, DataState, EngineAccount, EngineError, LogPlace, MemberPaths,
     SettingInfo, UpgradeTool, WalPlace,
 };
-use quorate_integrity::{LogScan, PageFormat, PostgresPages};
+use quorate_integrity::{BadPage, LogScan, PageFormat, PostgresPages};
 use quorate_postgres::{
     PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, check_data, describe_postgres,
     renew_roles, scan_wal, waits_from_start,
@@ -86,6 +87,10 @@ impl InstanceEngine for Postgres {
         read_log(move || scan_wal(&data, &control, control.redo)).await
     }
 
+    async fn lacks_received_log(&self, _member: &Member) -> Result<bool, StepError> {
+        Ok(false)
+    }
+
     async fn mend_log(
         &self,
         member: &Member,
@@ -103,6 +108,24 @@ impl InstanceEngine for Postgres {
     ) -> Result<Option<&'static dyn PageFormat>, StepError> {
         let control = member.tools(assignment)?.controldata().await?;
         Ok(control.has_checksums.then_some(&PostgresPages))
+    }
+
+    async fn lost_pages(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        only: Option<&[PathBuf]>,
+        bytes_per_s: u64,
+    ) -> Result<Vec<BadPage>, StepError> {
+        member.compare_pages(assignment, only, bytes_per_s).await
+    }
+
+    async fn prepare_scrub(&self, member: &Member) -> Result<(), StepError> {
+        Ok(member
+            .host
+            .postgres_server(&member.resource_id)?
+            .checkpoint()
+            .await?)
     }
 
     async fn log_end(

@@ -7,6 +7,7 @@ mod fresh;
 mod installs;
 mod leader;
 mod logical_slots;
+mod lost_pages;
 mod mend;
 mod replica_upgrade;
 mod snapshot;
@@ -14,3 +15,4 @@ mod start;
 
 pub(super) use engine::Postgres;
 pub(super) use fresh::{Growing, Tries};
+pub(super) use lost_pages::route as route_page_versions;

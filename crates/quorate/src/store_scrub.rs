@@ -1,0 +1,202 @@
+//! Scrubs a node's stores, daily and when the operator asks, and has a damaged one refilled.
+//!
+//! Invariant: a store that still serves is quarantined only while the region is otherwise healthy, and by one node at a time.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+
+use quorate_base::{NodeId, UnixMillis};
+use quorate_control::{Lease, Remote};
+use quorate_disposal::{RetiredCopies, RetiredCopy};
+use quorate_dynamodb::survey::Surveyor;
+use quorate_installation::config::Config;
+use quorate_installation::reach::voters;
+use quorate_journal::note_damage;
+use quorate_region::transport::{Requester, Router};
+use quorate_views::status::region_status;
+
+use crate::damage::Store;
+use crate::node::NodeContext;
+
+/// The RPC method. It takes a [`StoreOrder`], and returns [`NodeCopies`].
+pub(crate) const STORE_METHOD: &str = "node.stores";
+
+const SUBJECT: &str = "damage";
+/// The delay before the first scrub. Nodes that restart more often than the scrub interval must still scrub.
+const FIRST_SCRUB_AFTER: Duration = Duration::from_secs(600);
+const POLL_EVERY: Duration = Duration::from_secs(3);
+/// Consecutive polls that must find the region healthy. A restarted node is alive some seconds before it votes again.
+const HEALTHY_POLLS_MIN: u32 = 3;
+
+/// What a node is to do before it describes its stores.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) enum StoreOrder {
+    Describe,
+    Scrub(Store),
+    /// Treat the store as damaged.
+    Rebuild(Store),
+}
+
+/// The last scrub of a store since its node started.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct StoreScrub {
+    pub(crate) began_at: UnixMillis,
+    /// The database in it that is to be refilled, and why.
+    pub(crate) damage: Option<(PathBuf, String)>,
+}
+
+/// What a node knows of its stores, and the copies that it keeps out of service.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct NodeCopies {
+    pub(crate) scrubs: BTreeMap<Store, StoreScrub>,
+    pub(crate) set_aside: Vec<(Store, PathBuf)>,
+    pub(crate) retired: Vec<RetiredCopy>,
+}
+
+/// The scrubs of one node's stores.
+#[derive(Clone)]
+pub(crate) struct StoreScrubs {
+    folder: PathBuf,
+    last: watch::Sender<BTreeMap<Store, StoreScrub>>,
+}
+
+impl StoreScrubs {
+    pub(crate) fn route(folder: &Path, router: &mut Router) -> StoreScrubs {
+        let scrubs = StoreScrubs {
+            folder: folder.to_owned(),
+            last: watch::Sender::default(),
+        };
+        let serving = scrubs.clone();
+        router.on(STORE_METHOD, move |_: Requester, order: StoreOrder| {
+            let serving = serving.clone();
+            async move {
+                serving
+                    .answer(order)
+                    .await
+                    .map_err(|error| error.to_string())
+            }
+        });
+        scrubs
+    }
+
+    async fn answer(&self, order: StoreOrder) -> io::Result<NodeCopies> {
+        match order {
+            StoreOrder::Describe => {}
+            StoreOrder::Scrub(store) => self.scrub(store).await,
+            StoreOrder::Rebuild(store) => {
+                let first = store
+                    .databases(&self.folder)
+                    .into_iter()
+                    .find(|it| it.exists());
+                let first = first.ok_or_else(|| io::Error::other("this node has no such copy"))?;
+                let why = String::from("the operator has asked for a fresh copy");
+                self.record(store, UnixMillis::now(), Some((first, why)));
+            }
+        }
+        let mut set_aside = Vec::new();
+        for store in Store::ALL {
+            set_aside.extend(
+                store
+                    .set_aside(&self.folder)?
+                    .into_iter()
+                    .map(|it| (store, it)),
+            );
+        }
+        let retired = RetiredCopies::of_node(&self.folder).list()?;
+        Ok(NodeCopies {
+            scrubs: self.last.borrow().clone(),
+            set_aside,
+            retired,
+        })
+    }
+
+    async fn scrub(&self, store: Store) {
+        let began_at = UnixMillis::now();
+        self.record(store, began_at, store.scrub(&self.folder).await);
+    }
+
+    fn record(&self, store: Store, began_at: UnixMillis, damage: Option<(PathBuf, String)>) {
+        self.last.send_modify(|last| {
+            // Damage that was found stands until the store is refilled.
+            let damage = last.remove(&store).and_then(|it| it.damage).or(damage);
+            last.insert(store, StoreScrub { began_at, damage });
+        });
+    }
+
+    /// Scrubs the stores regularly. Returns a description of the damage once the node should restart, which moves the damaged store
+    /// aside.
+    pub(crate) async fn watch(
+        &self,
+        own: &NodeContext,
+        lease: &Lease,
+        config: &Config,
+    ) -> io::Result<String> {
+        let (database, why) = tokio::select! {
+            damage = self.first_damage() => damage?,
+            never = self.keep_scrubbing(Duration::from_millis(config.scrub_every_ms)) => match never {},
+        };
+        let warning =
+            format!("A copy is damaged: {why}. It is refilled once the region lacks nothing else.");
+        lease.warn(SUBJECT, Some(warning));
+        await_turn(own).await;
+        note_damage(&database, &why).map(|()| why)
+    }
+
+    async fn first_damage(&self) -> io::Result<(PathBuf, String)> {
+        let mut last = self.last.subscribe();
+        loop {
+            let damage = last
+                .borrow_and_update()
+                .values()
+                .find_map(|it| it.damage.clone());
+            match damage {
+                Some(damage) => return Ok(damage),
+                None => last.changed().await.map_err(io::Error::other)?,
+            }
+        }
+    }
+
+    async fn keep_scrubbing(&self, every: Duration) -> std::convert::Infallible {
+        if every.is_zero() {
+            return std::future::pending().await;
+        }
+        tokio::time::sleep(every.min(FIRST_SCRUB_AFTER)).await;
+        loop {
+            for store in Store::ALL {
+                self.scrub(store).await;
+            }
+            tokio::time::sleep(every).await;
+        }
+    }
+}
+
+async fn await_turn(own: &NodeContext) {
+    let remote = Remote::follow(voters(&own.identity.map), own.caller.clone());
+    let surveyor = Surveyor::new(remote.catalog(), own.caller.clone());
+    let mut polls = 0;
+    while polls < HEALTHY_POLLS_MIN {
+        tokio::time::sleep(POLL_EVERY).await;
+        polls = if is_turn(&own.info.id, &remote, &surveyor).await {
+            polls + 1
+        } else {
+            0
+        };
+    }
+}
+
+async fn is_turn(own: &NodeId, remote: &Arc<Remote>, surveyor: &Surveyor) -> bool {
+    let status = region_status(&own.zone().region(), remote, Some(surveyor)).await;
+    status.is_ok_and(|status| {
+        let first = status
+            .nodes
+            .iter()
+            .find(|node| node.warnings.contains_key(SUBJECT));
+        status.lacks().is_empty() && first.is_some_and(|first| first.node == *own)
+    })
+}

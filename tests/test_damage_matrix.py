@@ -1,0 +1,51 @@
+"""Some rounds of the matrix of damage. `make damage` draws further ones."""
+
+import pytest
+
+from harness.damage_matrix import Case, matrix_of
+from harness.host_region import needs_hosts
+
+pytestmark = [
+    needs_hosts,
+    pytest.mark.flaky(reruns=0),
+    pytest.mark.timeout(600),
+    pytest.mark.rotates("sets up hosts of its own"),
+    pytest.mark.takes_turns("name"),
+]
+
+# The copy whose host starts late, and the cases.
+ROUNDS = {
+    "leaders": (
+        None,
+        "postgres leader data/pg_wal/N flipped cold",
+        "mariadb leader data/ib_logfileN flipped cold",
+        "cache leader data/appendonlydir/appendonly.aof.N.incr.aof short cold",
+    ),
+    "promoted": (
+        "leader",
+        "postgres follower data/pg_wal/N flipped cold",
+        "cache follower data/appendonlydir/appendonly.aof.N.incr.aof zeroed cold",
+    ),
+    "relay-log": (
+        "leader",
+        "mariadb follower data/relay.N short cold",
+        "cache leader data/appendonlydir/appendonly.aof.N.incr.aof unreadable cold",
+    ),
+    "mysql": (
+        None,
+        "mysql leader data/#innodb_redo/#ib_redoN zeroed cold",
+        "table leader log/log/N.jnl flipped cold",
+        "catalog leader N.jnl short running",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", ROUNDS)
+def test_one_damaged_copy_costs_nothing(name):
+    late, *cases = ROUNDS[name]
+    cases = [Case.parse(case) for case in cases]
+    with matrix_of([case.subject for case in cases], seed=1) as matrix:
+        trials = matrix.play(cases, late)
+        assert [trial.finding for trial in trials if trial.finding] == []
+        for trial in trials:
+            trial.subject.check_restore()
