@@ -40,7 +40,7 @@ def region(make_region):
 
 @pytest.fixture
 def shop(rds, whole):
-    """Makes an instance with a table of rows, and deletes it after the test. Events outlast it, so each has a name of its own."""
+    """Makes an instance with a table of rows, for one test. Events outlast it, so each has a name of its own."""
     name = f"shop-{next(NUMBERS)}"
 
     def make(engine="postgres", **more):
@@ -119,7 +119,7 @@ def test_a_scrub_has_a_copy_with_a_bad_page_rebuilt(region, rds, shop, engine, r
     assert_both_copies_have_all(database)
 
 
-@pytest.mark.parametrize("harm", ["zeroed", "short", "missing", "older"])
+@pytest.mark.parametrize("harm", ["zeroed", "short", "missing", "older", "commits"])
 def test_pages_that_no_checksum_misses_are_found_by_the_other_copy(region, rds, shop, harm):
     database = shop()
     database.ask("create unlogged table notes as select 1 n")
@@ -134,6 +134,7 @@ def test_pages_that_no_checksum_misses_are_found_by_the_other_copy(region, rds, 
         "short": lambda: os.truncate(file, 2 * PAGE),
         "missing": file.unlink,
         "older": lambda: overwrite(file, 0, before),
+        "commits": lambda: overwrite(data_of(database, "primary") / "pg_xact/0000", 0, bytes(100)),
     }[harm]()
     assert "missing or outdated" in region.run("scrub", database.identifier, check=False).stdout
     wait_rebuilt(database)
@@ -225,8 +226,13 @@ def test_an_only_copy_that_would_recover_short_waits_for_the_operator(region, rd
 def test_the_operator_rebuilds_a_standby_but_not_a_primary(region, shop, engine):
     database = shop(engine)
     nodes = {row["role"]: row["node"] for row in copies(region, database.identifier)}
-    assert "Fail over first" in region.run("copies", database.identifier, "--rebuild", nodes["primary"], check=False).stderr
-    refused = region.run("copies", database.identifier, "--continue-from", nodes["standby"], "--accept-loss", check=False)
+    assert (
+        "Fail over first"
+        in region.run("copies", database.identifier, "--rebuild", nodes["primary"], check=False).stderr
+    )
+    refused = region.run(
+        "copies", database.identifier, "--continue-from", nodes["standby"], "--accept-loss", check=False
+    )
     assert "Use a failover" in refused.stderr
     region.run("copies", database.identifier, "--rebuild", nodes["standby"])
     wait_rebuilt(database)
@@ -269,11 +275,18 @@ def test_a_lock_queue_that_fills_all_connections_is_no_hang(region, rds, shop, e
         holder.execute("begin")
         holder.execute("update sales set note = 'held' where n = 1")
         waiting = []
-        with pytest.raises(database.ERRORS, match="(?i)too many|slots are reserved"):  # noqa: PT012
+        with pytest.raises(database.ERRORS, match=r"(?i)too many|slots are reserved"):
             while True:
-                client = clients.enter_context(database.connect(**({} if engine == "postgres" else {"read_timeout": 90})))
+                client = clients.enter_context(
+                    database.connect(**({} if engine == "postgres" else {"read_timeout": 90}))
+                )
                 waiting.append(pool.submit(client.execute, "update sales set note = 'next' where n = 1"))
-        holds(lambda: faults.member(region, database.identifier, "primary")["epoch"] == epoch, WATCHED_S, "the primary stays", pause=1)
+        holds(
+            lambda: faults.member(region, database.identifier, "primary")["epoch"] == epoch,
+            WATCHED_S,
+            "the primary stays",
+            pause=1,
+        )
         holder.execute("commit")
         concurrent.futures.wait(waiting)
     assert [event for event in rds.events(database.identifier) if "hung" in event] == []

@@ -73,7 +73,10 @@ def test_a_clone_of_a_running_host_is_refused(region):
     with region.paused():
         subprocess.run(["cp", "-a", region.data(THIRD), region.hosts.srv(clone)], check=True)
     # It has its original's address too, and the network leads to the original.
-    region.hosts.run(clone, f"ip address add {THIRD}/32 dev lo; sysctl net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2")
+    region.hosts.run(
+        clone,
+        f"ip address add {THIRD}/32 dev lo; sysctl net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2",
+    )
     region.start(clone)
     until(lambda: "another host runs as node us-east-1c-1" in region.log(clone).read_text(), 60, "the clone says so")
     region.hosts.kill(clone)

@@ -31,6 +31,12 @@ ROUNDS = {
         "mariadb follower data/relay.N short cold",
         "cache leader data/appendonlydir/appendonly.aof.N.incr.aof unreadable cold",
     ),
+    "followers": (
+        None,
+        "postgres follower data/base/N/N unreadable cold",
+        "postgres-cluster follower data/pg_xact/N zeroed cold",
+        "cache follower data/nodes.conf zeroed cold",
+    ),
     "mysql": (
         None,
         "mysql leader data/#innodb_redo/#ib_redoN zeroed cold",

@@ -82,7 +82,9 @@ class Trial:
         kinds = kinds_below(subject.folder_on(self.node))
         # Half of the cases go to the few files that take the writes.
         busy = [kind for kind, files in kinds.items() if files[0].exists() and files[0].stat().st_mtime >= began]
-        self.case = replace(self.case, kind=self.case.kind or self.dice.choice(sorted(self.dice.choice([busy or kinds, kinds]))))
+        self.case = replace(
+            self.case, kind=self.case.kind or self.dice.choice(sorted(self.dice.choice([busy or kinds, kinds])))
+        )
         assert self.case.kind in kinds, sorted(kinds)
         self.file = kinds[self.case.kind][0]
         self.before = content(self.file)
@@ -119,7 +121,9 @@ class Trial:
         self.write()
         events = subject.events()
         if events is not None and self.count_retired() > self.retired:
-            assert any(re.search("damaged|does not start|rebuilt", event) for event in events[self.events :]), "no event names it"
+            assert any(re.search("damaged|does not start|rebuilt", event) for event in events[self.events :]), (
+                "no event names it"
+            )
 
     def take(self, *steps):
         """Takes steps until one fails."""
@@ -147,17 +151,21 @@ class Matrix:
         return self.subjects[name]
 
     def play(self, cases, late=None):
-        """One round. With `late`, the host of the first case's `leader` or `follower` starts only once the others miss it."""
+        """One round. `late` is the copy of the first case whose host starts only once the others miss it."""
         self.made += 1
         with ThreadPoolExecutor(len(cases)) as pool:
             subjects = pool.map(lambda case: self.subject(case.subject, self.made), cases)
-            trials = [Trial(case, it, random.Random(self.dice.random())) for case, it in zip(cases, subjects, strict=True)]
+            trials = [
+                Trial(case, it, random.Random(self.dice.random())) for case, it in zip(cases, subjects, strict=True)
+            ]
 
             def take(when, *steps):
                 list(pool.map(lambda trial: trial.take(*steps), [it for it in trials if when in (None, it.case.when)]))
 
             # A store that is refilled restarts its node, which would move the leaders of the other cases.
-            take("running", Trial.aim, Trial.strike)
+            take("running", Trial.aim)
+            self.let_logs_be_recorded()
+            take("running", Trial.strike)
             take("running", Trial.judge)
             take("cold", Trial.aim)
             last = late and NODES[trials[0].subject.node_of(late).rpartition("-")[0]]
@@ -167,9 +175,12 @@ class Matrix:
             take(None, Trial.judge)
         return trials
 
+    def let_logs_be_recorded(self):
+        """A copy records its log's end each second. It cannot tell the loss of less from a torn write."""
+        holds(self.region.alive, RECORDED_S, "the region runs", pause=1)
+
     def cut_power(self):
-        # A copy records its log's end each second. It cannot tell the loss of less from a torn write.
-        holds(lambda: self.region.alive(), RECORDED_S, "the region runs", pause=1)
+        self.let_logs_be_recorded()
         self.region.signal(HOSTS, signal.SIGSTOP)
         for host in HOSTS:
             self.region.hosts.cut_power(host)

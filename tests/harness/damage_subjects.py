@@ -191,7 +191,9 @@ class Catalog(Subject):
             name = f"{self.prefix}-{number // self.TAGS_MAX}"
             if name not in self.groups:
                 asked = {"DBParameterGroupName": name, "DBParameterGroupFamily": "postgres15", "Description": name}
-                self.groups[name] = self.api.create_db_parameter_group(**asked)["DBParameterGroup"]["DBParameterGroupArn"]
+                self.groups[name] = self.api.create_db_parameter_group(**asked)["DBParameterGroup"][
+                    "DBParameterGroupArn"
+                ]
             self.api.add_tags_to_resource(ResourceName=self.groups[name], Tags=[{"Key": str(number), "Value": "x"}])
             self.acknowledged.add(number)
 

@@ -239,17 +239,11 @@ pub(crate) async fn run(
     let has_time = CancellationToken::new();
     let mut tasks = spawn_upkeep(&parts, replica.as_ref(), &has_time, &mut router);
     let is_alone = CancellationToken::new();
-    tasks.spawn(after(
-        &is_alone,
-        keep_session(&own, lease.clone(), catalog.view().clone()),
-    ));
+    tasks.spawn(keep_session(&parts, &is_alone));
     let scrubs = StoreScrubs::route(&folder, &mut router);
 
-    tasks.spawn(encrypt_old_data(
-        folder.clone(),
-        segments.clone(),
-        lease.clone(),
-    ));
+    let old_data = encrypt_old_data(folder.clone(), segments.clone(), lease.clone());
+    tasks.spawn(old_data);
     tasks.spawn(server.serve(router));
 
     tracing::info!(node = %own.info.id, address = %own.info.address, voter = own.info.voter, "node runs");
@@ -433,12 +427,16 @@ fn decide(
     }
 }
 
-/// Renews the node's session for as long as it is polled.
-fn keep_session(own: &NodeContext, lease: Lease, view: View) -> impl Future<Output = ()> + use<> {
-    let id = own.info.id.clone();
-    let voters = own.voters.clone();
-    let caller = own.caller.clone();
-    async move { lease.keep(id, voters, caller, view).await }
+/// Renews the node's session for as long as it is polled, once no other process is found to do so.
+fn keep_session(
+    parts: &AgentParts<'_>,
+    is_alone: &CancellationToken,
+) -> impl Future<Output = ()> + use<> {
+    let (own, lease, view) = (parts.own, parts.lease.clone(), parts.catalog.view().clone());
+    let (id, voters, caller) = (own.info.id.clone(), own.voters.clone(), own.caller.clone());
+    after(is_alone, async move {
+        lease.keep(id, voters, caller, view).await
+    })
 }
 
 /// Waits until one of the node's logs stops accepting writes, and returns which and why.

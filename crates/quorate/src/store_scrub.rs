@@ -34,7 +34,7 @@ const POLL_EVERY: Duration = Duration::from_secs(3);
 /// Consecutive polls that must find the region healthy. A restarted node is alive some seconds before it votes again.
 const HEALTHY_POLLS_MIN: u32 = 3;
 
-/// What a node is to do before it describes its stores.
+/// An order that a node carries out before it describes its stores.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) enum StoreOrder {
     Describe,
@@ -51,7 +51,7 @@ pub(crate) struct StoreScrub {
     pub(crate) damage: Option<(PathBuf, String)>,
 }
 
-/// What a node knows of its stores, and the copies that it keeps out of service.
+/// The state of a node's stores, and the copies that it keeps out of service.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct NodeCopies {
     pub(crate) scrubs: BTreeMap<Store, StoreScrub>,

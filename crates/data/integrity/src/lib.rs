@@ -17,7 +17,7 @@ pub use append_only::AppendOnlyExtent;
 pub use binlog::first_bad_event;
 pub use innodb_pages::InnodbPages;
 pub use log_scan::LogScan;
-pub use page_versions::{FileVersions, logged_files};
+pub use page_versions::{Checkpoint, FileVersions, logged_files};
 pub use pages::{BAD_PAGES_MAX, BadPage, PageFault, PageFormat, ScrubReport, Scrubber};
 pub use postgres_pages::PostgresPages;
 pub use redo::scan_redo;

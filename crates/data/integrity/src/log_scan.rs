@@ -1,4 +1,4 @@
-//! What a scan of a log has found, for any engine.
+//! The result of a log's scan, for any engine.
 
 /// How far crash recovery would get in a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,7 +1,8 @@
 //! Finds the pages that one copy of a PostgreSQL database has lost, by their versions in another copy.
 //!
 //! No checksum shows a page that is missing, zeroed or old. But a checkpoint has written all changes before it. So a copy lacks a
-//! page if the other copy has a later version of it that is still older than this copy's checkpoint.
+//! page if the other copy has a later version of it that is still older than this copy's checkpoint. Likewise, `pg_xact`
+//! must have every commit that the other copy has of the transactions that had ended by then. It has no checksums at all.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -21,6 +22,19 @@ struct PageVersion {
     free_space: u32,
 }
 
+const STATUS_FOLDER: &str = "pg_xact";
+const STATUSES_PER_FILE: u32 = 1 << 20;
+const COMMITTED: u8 = 1;
+
+/// A copy's last checkpoint.
+#[derive(Debug, Clone, Copy)]
+pub struct Checkpoint {
+    /// Where its recovery would begin.
+    pub redo: u64,
+    /// All transactions before this one had ended.
+    pub oldest_running: u32,
+}
+
 /// The versions of a file's pages.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileVersions {
@@ -28,6 +42,8 @@ pub struct FileVersions {
     pub file: PathBuf,
     /// None for a page that fails its checksum, and so proves nothing.
     pages: Vec<Option<PageVersion>>,
+    /// Of a file in `pg_xact`, its content instead: two bits for each transaction.
+    statuses: Vec<u8>,
 }
 
 impl FileVersions {
@@ -39,9 +55,7 @@ impl FileVersions {
         let mut found = FileVersions {
             file: file.to_owned(),
             pages: Vec::new(),
-        };
-        let Some(is_intact) = PostgresPages.check_of(file, &[]) else {
-            return Ok(found);
+            statuses: Vec::new(),
         };
         let opened = match open(&data.join(file)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(found),
@@ -49,6 +63,14 @@ impl FileVersions {
         };
         let mut buffer = Vec::new();
         let buffer = aligned_chunk(&mut buffer);
+        if first_transaction(file).is_some() {
+            let read = opened.read_at(buffer, 0)?;
+            found.statuses = buffer[..read].to_vec();
+            return Ok(found);
+        }
+        let Some(is_intact) = PostgresPages.check_of(file, &[]) else {
+            return Ok(found);
+        };
         loop {
             let read = opened.read_at(buffer, found.bytes())?;
             if read < PAGE_BYTES {
@@ -66,14 +88,14 @@ impl FileVersions {
     /// The size of the file's whole pages.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        (self.pages.len() * PAGE_BYTES) as u64
+        (self.pages.len() * PAGE_BYTES + self.statuses.len()) as u64
     }
 
-    /// The first page that this file lacks. `checkpoint` is where its copy's recovery would have begun before it was read.
+    /// The first page that this file lacks. `checkpoint` is its copy's last one before it was read.
     ///
     /// A table that was dropped or truncated looks alike, until the other copy has replayed that.
     #[must_use]
-    pub fn first_lost(&self, other: &FileVersions, checkpoint: u64) -> Option<BadPage> {
+    pub fn first_lost(&self, other: &FileVersions, checkpoint: Checkpoint) -> Option<BadPage> {
         let is_lost = |(number, theirs): (usize, &Option<PageVersion>)| {
             let own = self
                 .pages
@@ -83,17 +105,51 @@ impl FileVersions {
             // An image of a whole page in the WAL can raise its position on a standby alone, with no other change.
             own.zip(*theirs).is_some_and(|(own, theirs)| {
                 own.position < theirs.position
-                    && theirs.position <= checkpoint
+                    && theirs.position <= checkpoint.redo
                     && own.free_space != theirs.free_space
             })
         };
-        let page = other.pages.iter().enumerate().position(is_lost)?;
+        let page = other
+            .pages
+            .iter()
+            .enumerate()
+            .position(is_lost)
+            .or_else(|| self.first_lost_commit(other, checkpoint))?;
         Some(BadPage {
             file: self.file.clone(),
             page: page as u64,
             fault: PageFault::Lost,
         })
     }
+
+    /// The page of `pg_xact` with the first commit that this file lacks.
+    fn first_lost_commit(&self, other: &FileVersions, checkpoint: Checkpoint) -> Option<usize> {
+        let first = first_transaction(&self.file)?;
+        let is_committed = |file: &FileVersions, at: usize| {
+            file.statuses
+                .get(at / 4)
+                .is_some_and(|byte| byte >> (at % 4 * 2) & 3 == COMMITTED)
+        };
+        // The numbers wrap around.
+        let had_ended = |at: usize| {
+            checkpoint
+                .oldest_running
+                .wrapping_sub(first.wrapping_add(at as u32))
+                .cast_signed()
+                > 0
+        };
+        let lost = (0..other.statuses.len() * 4)
+            .find(|at| is_committed(other, *at) && !is_committed(self, *at) && had_ended(*at))?;
+        Some(lost / 4 / PAGE_BYTES)
+    }
+}
+
+/// The number of the first transaction in a file of `pg_xact`; none for another file.
+fn first_transaction(file: &Path) -> Option<u32> {
+    let name = file.strip_prefix(STATUS_FOLDER).ok()?.to_str()?;
+    u32::from_str_radix(name, 16)
+        .ok()?
+        .checked_mul(STATUSES_PER_FILE)
 }
 
 fn version_of(page: &[u8]) -> PageVersion {
@@ -119,6 +175,7 @@ pub fn logged_files(data: &Path) -> io::Result<Vec<PathBuf>> {
         );
     }
     files.retain(|file| !unlogged.contains(&file.with_extension("")));
+    files.extend(files_below(data, Path::new(STATUS_FOLDER), 0)?);
     files.sort();
     Ok(files)
 }
@@ -135,6 +192,30 @@ mod tests {
         FileVersions {
             file: PathBuf::from("1"),
             pages: pages.iter().map(|page| page.map(version)).collect(),
+            statuses: Vec::new(),
+        }
+    }
+
+    fn at(redo: u64, oldest_running: u32) -> Checkpoint {
+        Checkpoint {
+            redo,
+            oldest_running,
+        }
+    }
+
+    #[test]
+    fn a_commit_is_lost_only_if_it_came_before_the_checkpoint() {
+        let statuses = |byte: u8| FileVersions {
+            file: PathBuf::from("pg_xact/0001"),
+            pages: Vec::new(),
+            statuses: vec![byte],
+        };
+        // The second transaction is aborted, and the third is committed.
+        let other = statuses(0b01_10_00);
+        for (own, oldest_running, is_lost) in [(0b01_00_00, 3, false), (0, 3, true), (0, 2, false)]
+        {
+            let lost = statuses(own).first_lost(&other, at(0, STATUSES_PER_FILE + oldest_running));
+            assert_eq!(lost.is_some(), is_lost, "{own:b} {oldest_running}");
         }
     }
 
@@ -157,12 +238,12 @@ mod tests {
             ("being written", file(&[None]), 60, false),
         ] {
             assert_eq!(
-                own.first_lost(&other, checkpoint).is_some(),
+                own.first_lost(&other, at(checkpoint, 0)).is_some(),
                 is_lost,
                 "{case}"
             );
         }
-        assert_eq!(file(&[]).first_lost(&file(&[None]), 60), None);
+        assert_eq!(file(&[]).first_lost(&file(&[None]), at(60, 0)), None);
     }
 
     #[test]

@@ -40,7 +40,7 @@ pub trait PageFormat: Sync {
     }
 }
 
-/// What is wrong with a page.
+/// The kind of damage in a page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PageFault {
@@ -59,7 +59,7 @@ pub struct BadPage {
     pub file: PathBuf,
     /// The page's number in the file.
     pub page: u64,
-    /// What is wrong with it.
+    /// The kind of its damage.
     pub fault: PageFault,
 }
 
@@ -74,7 +74,7 @@ impl std::fmt::Display for BadPage {
     }
 }
 
-/// What a scrub has read and found.
+/// The extent and the findings of a scrub.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScrubReport {
     /// The bytes whose checksums were verified.

@@ -17,6 +17,8 @@ pub struct ControlData {
     pub checkpoint: WalPosition,
     /// The WAL position at which crash recovery begins.
     pub redo: WalPosition,
+    /// All transactions before this one had ended at the last checkpoint.
+    pub oldest_running: u32,
     /// Whether the pages carry checksums.
     pub has_checksums: bool,
     /// How far recovery must go before the data is consistent; zero when it need not.
@@ -76,7 +78,16 @@ impl ControlData {
         fn read<T: std::str::FromStr>(name: &str, text: &str) -> Result<T, EngineError> {
             text.parse().map_err(|_| unexpected(name, text))
         }
+        // A checkpoint at shutdown names no running transaction. The next one's number follows its epoch and a colon.
+        let oldest_running = match field("Latest checkpoint's oldestActiveXID")? {
+            "0" => field("Latest checkpoint's NextXID")?
+                .rsplit(':')
+                .next()
+                .unwrap_or_default(),
+            oldest => oldest,
+        };
         Ok(ControlData {
+            oldest_running: read("oldest running transaction", oldest_running)?,
             state: field("Database cluster state")?.to_owned(),
             system_identifier: read("system identifier", field("Database system identifier")?)?,
             timeline: TimelineId(read("timeline", field("Latest checkpoint's TimeLineID")?)?),
@@ -110,6 +121,8 @@ Database system identifier:           7300000000000000001
 Database cluster state:               shut down in recovery
 Latest checkpoint location:           0/3000060
 Latest checkpoint's REDO location:    0/3000028
+Latest checkpoint's NextXID:          0:750
+Latest checkpoint's oldestActiveXID:  0
 Data page checksum version:           1
 Latest checkpoint's TimeLineID:       2
 Minimum recovery ending location:     0/3000110

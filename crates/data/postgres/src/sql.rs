@@ -77,8 +77,8 @@ impl SqlServer for RunningPostgres {
     }
 
     async fn ping(&self) -> Result<(), EngineError> {
-        let asked = self.admin().await?.batch_execute("").await;
-        asked.map_err(sql_error("ask whether the server answers"))
+        let answer = self.admin().await?.batch_execute("").await;
+        answer.map_err(sql_error("ask whether the server answers"))
     }
 
     async fn answers_login(&self) {

@@ -23,7 +23,7 @@ pub enum Disposal {
         retired: RetiredCopies,
         /// The resource that the files belong to.
         owner: Owner,
-        /// What replaces the copy, for the operator.
+        /// The reason, for the operator.
         why: String,
     },
 }

@@ -38,7 +38,7 @@ pub enum Owner {
 pub struct RetiredCopy {
     /// The resource that the files belong to.
     pub owner: Owner,
-    /// What replaced the copy.
+    /// The reason why the copy was replaced.
     pub why: String,
     /// When it was retired.
     pub at: UnixMillis,

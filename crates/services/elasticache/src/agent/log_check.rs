@@ -28,7 +28,7 @@ struct ExtentFile {
     extent: AppendOnlyExtent,
 }
 
-/// What is known of the append-only files since the member's engine last ran.
+/// The verdict on the append-only files since the member's engine last ran.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LogState {
     Unverified,

@@ -17,7 +17,7 @@ use crate::agent::scrub::ScrubRecord;
 /// The RPC method. It takes an instance's resource id and a [`CopyOrder`], and returns a [`CopyState`].
 pub const COPY_METHOD: &str = "rds.copy";
 
-/// What a node is to do with its copy before it describes it.
+/// An order that a node carries out before it describes its copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CopyOrder {
     /// Nothing.
@@ -30,7 +30,7 @@ pub enum CopyOrder {
     Rebuild,
 }
 
-/// What a node has of an instance.
+/// The state of a node's copy of an instance.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CopyState {
     /// The node's time.

@@ -82,7 +82,7 @@ pub(crate) trait InstanceEngine: Sync {
         assignment: &Assignment,
     ) -> Result<Option<&'static dyn PageFormat>, StepError>;
 
-    /// What a running member lacks although no checksum shows it, in all files or in those that are named.
+    /// The pages that a running member lacks although no checksum shows it, in all files or in those that are named.
     async fn lost_pages(
         &self,
         member: &Member,

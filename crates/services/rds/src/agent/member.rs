@@ -240,9 +240,14 @@ impl Member {
         self.restarts_as = Some("its database engine had ended");
         self.crashed = matches!(exit, ExitKind::Crashed { .. } | ExitKind::NoSpace(_));
         self.storage_full |= matches!(exit, ExitKind::NoSpace(_));
+        let follows = self.engine.as_ref().is_some_and(|engine| !engine.leads);
         // InnoDB ends itself when it reads a bad page.
+        let request = match self.starts.keeps_crashing(&exit) && follows {
+            true => Request::Rebuild,
+            false => Request::Scrub,
+        };
         if matches!(exit, ExitKind::Crashed { .. })
-            && let Err(error) = self.paths.ask_for(Request::Scrub, &self.host.account)
+            && let Err(error) = self.paths.ask_for(request, &self.host.account)
         {
             tracing::warn!(%error, "a copy whose engine has crashed waits for its routine scrub");
         }

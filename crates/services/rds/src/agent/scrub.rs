@@ -42,7 +42,7 @@ const RETRY_FACTOR: u32 = 20;
 pub struct ScrubRecord {
     /// When it began.
     pub began_at: UnixMillis,
-    /// What it has read and found.
+    /// Its extent and its findings.
     pub report: ScrubReport,
 }
 

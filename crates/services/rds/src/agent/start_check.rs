@@ -58,7 +58,7 @@ impl Member {
         facts: &MemberFacts,
         step: &MemberStep,
     ) -> RecoveryFacts {
-        // What cannot be read proves nothing. The engine's own start then fails on it, or understands it.
+        // A log that cannot be read proves nothing. The engine's own start then fails on it, or understands it.
         let unknown = |error: StepError| {
             tracing::warn!(instance = %assignment.id(), %error, "a log cannot be compared before its engine's start");
         };

@@ -6,7 +6,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use quorate_engines::{EngineError, Limits};
+use quorate_engines::{EngineError, ExitKind, Limits};
 use quorate_postgres::Upstream;
 use tokio::time::Instant;
 
@@ -26,6 +26,10 @@ const REST_MAX: Duration = Duration::from_secs(60);
 /// How long an engine may fail to start before the instance is marked as failed. A full disk or a port in use may be temporary.
 const FAILED_AFTER: Duration = Duration::from_secs(8);
 
+/// A follower whose engine crashes this often in a row, each time this soon after its start, cannot replay on its files.
+const EARLY_CRASHES_MAX: u32 = 3;
+const EARLY_WITHIN: Duration = Duration::from_secs(60);
+
 /// Tracks an engine's failed starts: the backoff between attempts, and the parameters that are withheld so that it can start.
 #[derive(Debug, Default)]
 pub(crate) struct Starts {
@@ -35,6 +39,8 @@ pub(crate) struct Starts {
     pause: Duration,
     rest_until: Option<Instant>,
     pub(crate) withheld: Withheld,
+    came_up_at: Option<Instant>,
+    early_crashes: u32,
 }
 
 /// The role and address that an engine is started with.
@@ -71,6 +77,22 @@ impl Starts {
         self.since = None;
         self.rest_until = None;
         self.pause = Duration::ZERO;
+        self.came_up_at = Some(Instant::now());
+    }
+
+    /// Counts the end of an engine that had started. Returns true if it has now ended by its own fault too often in a row.
+    pub(crate) fn keeps_crashing(&mut self, exit: &ExitKind) -> bool {
+        let is_own_fault = matches!(exit, ExitKind::Crashed { exit, .. } if exit != "signal 9");
+        let is_early = is_own_fault
+            && self
+                .came_up_at
+                .is_some_and(|at| at.elapsed() < EARLY_WITHIN);
+        self.early_crashes = if is_early {
+            (self.early_crashes + 1) % EARLY_CRASHES_MAX
+        } else {
+            0
+        };
+        is_early && self.early_crashes == 0
     }
 }
 

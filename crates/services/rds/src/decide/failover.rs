@@ -186,6 +186,24 @@ mod tests {
     }
 
     #[test]
+    fn a_damaged_primary_hands_over_only_to_a_standby_in_sync() {
+        for in_sync in [true, false] {
+            let facts = FailoverFacts {
+                topology: &topology(in_sync, false),
+                desired: Desired::Running,
+                order: None,
+                primary_alive: true,
+                standby_alive: true,
+                only_standby_has_space: false,
+                only_standby_is_intact: true,
+                only_standby_stays: false,
+            };
+            let promotes = matches!(decide_failover(&facts), FailoverDecision::Promote { .. });
+            assert_eq!(promotes, in_sync);
+        }
+    }
+
+    #[test]
     fn a_primary_without_space_hands_over_to_a_standby_that_has_some() {
         for (in_sync, standby_alive) in [(true, true), (false, true), (true, false)] {
             let facts = FailoverFacts {
@@ -195,6 +213,7 @@ mod tests {
                 primary_alive: true,
                 standby_alive,
                 only_standby_has_space: true,
+                only_standby_is_intact: false,
                 only_standby_stays: false,
             };
             let promotes = matches!(decide_failover(&facts), FailoverDecision::Promote { .. });
@@ -268,6 +287,7 @@ mod tests {
                 primary_alive: false,
                 standby_alive: true,
                 only_standby_has_space: true,
+                only_standby_is_intact: false,
                 only_standby_stays: true,
             };
             assert_eq!(decide_failover(&facts), FailoverDecision::Stay);

@@ -4,7 +4,7 @@ use std::fmt;
 
 use quorate_integrity::LogScan;
 
-/// What is known of a copy's log before its engine starts.
+/// The evidence about a copy's log before its engine starts.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RecoveryFacts {
     /// How far recovery would get, by the checksums; none if the files do not tell.

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use quorate_base::NodeId;
 use quorate_engines::{EngineError, blocking};
-use quorate_integrity::{BAD_PAGES_MAX, BadPage, FileVersions, logged_files};
+use quorate_integrity::{BAD_PAGES_MAX, BadPage, Checkpoint, FileVersions, logged_files};
 use quorate_postgres::RunningPostgres;
 use quorate_region::transport::{Requester, Router};
 
@@ -137,7 +137,7 @@ struct PageComparison<'a> {
     member: &'a Member,
     node: NodeId,
     resource_id: String,
-    checkpoint: u64,
+    checkpoint: Checkpoint,
     bytes_per_s: u64,
 }
 
@@ -152,11 +152,15 @@ impl Member {
         let Some((node, resource_id)) = self.other_copy(assignment) else {
             return Ok(Vec::new());
         };
+        let control = self.tools(assignment)?.controldata().await?;
         let comparison = PageComparison {
             member: self,
             node,
             resource_id,
-            checkpoint: self.tools(assignment)?.controldata().await?.redo.0,
+            checkpoint: Checkpoint {
+                redo: control.redo.0,
+                oldest_running: control.oldest_running,
+            },
             bytes_per_s,
         };
         let (mut lost, mut after) = (Vec::new(), PathBuf::new());
