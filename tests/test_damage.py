@@ -189,8 +189,10 @@ def damage_only_log(database):
     """Kills the only copy's zone, and damages a commit in the middle of its WAL. Returns the node."""
     region = database.region
     member, data = faults.member(region, database.identifier, "primary"), data_of(database, "primary")
+    # At the boundary of a segment, where a backup leaves the log, the server would name the previous file.
+    database.ask("insert into sales values (%s, 'x')", ROWS)
     ((name, offset),) = database.ask("select * from pg_walfile_name_offset(pg_current_wal_lsn())")
-    for number in range(ROWS, ROWS + 50):
+    for number in range(ROWS + 1, ROWS + 50):
         database.ask("insert into sales values (%s, 'x')", number)
     end = database.one("select (pg_current_wal_flush_lsn() - '0/0')::bigint")
     until(lambda: int(content(data.parent / "flushed").split()[2]) >= end, 10, "the position is recorded")
