@@ -267,6 +267,9 @@ def test_a_standby_stops_before_its_disk_is_full(small_disk, engine):
         leave_free(4 * RESERVE_MIB)
         assert faults.wait_in_sync(region, "pair") == (standby, "us-east-1a")
         leave_free(RESERVE_MIB // 5)
+        # The log that its return has retired gives way first.
+        rds.wait_event("pair", "is removed early")
+        leave_free(RESERVE_MIB // 5)
         rds.wait_event("pair", "was stopped, because that node's disk is nearly full")
         ledger.wait_for_more(20)
         leave_free(4 * RESERVE_MIB)
