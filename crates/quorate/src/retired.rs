@@ -62,7 +62,7 @@ impl RetiredUpkeep {
     fn event_of(&self, view: &View, copy: &RetiredCopy) -> Result<Option<Txn>, CatalogError> {
         let now = UnixMillis::now();
         let message = format!(
-            "The copy that was retired on node {} at {} is removed early, because that node's disk fills",
+            "The copy that was retired on node {} at {} is removed early, because that node has no space for it",
             self.node, copy.at
         );
         Ok(match &copy.owner {

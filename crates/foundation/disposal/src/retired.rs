@@ -15,6 +15,8 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
 
+use crate::Disposal;
+
 /// How long a retired copy stays.
 pub const RETENTION_MS: u64 = 24 * 3_600_000;
 
@@ -75,7 +77,14 @@ impl RetiredCopies {
     }
 
     pub(crate) fn retire(&self, folder: &Path, owner: &Owner, why: &str) -> io::Result<()> {
-        self.add(owner, why, |entry| fs::rename(folder, entry.join(FILES)))?;
+        match self.add(owner, why, |entry| fs::rename(folder, entry.join(FILES))) {
+            // Copying would decrypt the files, and fill a disk that was not meant for them.
+            Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
+                self.note_no_space(owner, why)?;
+                return Disposal::Scratch.remove(folder);
+            }
+            moved => moved?,
+        }
         tracing::info!(?owner, why, "a copy is retired");
         sync_parent(folder)
     }
