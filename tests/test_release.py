@@ -24,7 +24,7 @@ def test_the_manual_and_the_manifests_name_the_programs_version():
     }
     assert {found for _, found in named} == {version().partition("-")[0]}, named
     sections = re.findall(r"^## (\S+)", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
-    assert sections[0] == version()
+    assert version() == sections[0] or sections[:2] == ["Unreleased", version()]
     assert len(sections) == len(set(sections))
 
 
@@ -54,9 +54,10 @@ def refusal_of_release(checkout, change, processor):
         ("git tag v1.2.3; git commit --allow-empty -m later", "needs the tag v1.2.3"),
         ("git tag v1.2.3; touch new.rs", "changes that are not in the tag"),
         ("sed -i s/1.2.3/1.2.2/ CHANGELOG.md; git commit -am old; git tag v1.2.3", "no section"),
+        ("sed -i '1i ## Unreleased' CHANGELOG.md; git commit -am more; git tag v1.2.3", "unreleased changes"),
         ("git tag v1.2.3", "rustup target add none-unknown-linux-gnu"),
     ],
-    ids=["another tag", "after the tag", "untracked file", "no notes", "no target"],
+    ids=["another tag", "after the tag", "untracked file", "no notes", "unreleased notes", "no target"],
 )
 def test_a_release_is_refused_before_anything_is_built(tmp_path, change, refusal):
     assert refusal in refusal_of_release(tmp_path, change, "none")
