@@ -7,12 +7,15 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
+use std::path::Path;
 use std::sync::atomic::AtomicUsize;
+use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
 use super::cache::RecordCache;
 use super::codec::{BATCH_HEADER_BYTES, Kind, finish_batch, push_frame};
+use super::durable_end::EndRecorder;
 use super::entry::Position;
 use super::log_files::{LogFiles, offset};
 use super::options::Options;
@@ -75,6 +78,7 @@ pub(super) struct Log {
     /// The log file's writer. Lock it before `queue`.
     writer: Mutex<Writer>,
     pub(super) progress: Progress,
+    synced: SyncSender<()>,
     pub(super) files: LogFiles,
     pub(super) cache: RecordCache,
     pub(super) options: Options,
@@ -87,6 +91,7 @@ pub(super) struct Log {
 pub(super) struct RunningLog {
     pub(super) log: Arc<Log>,
     thread: Option<JoinHandle<()>>,
+    _end: EndRecorder,
 }
 
 /// The log file, and the position in it, at which the segment store resumes appending after startup.
@@ -98,7 +103,13 @@ pub(super) struct Tail {
 }
 
 impl RunningLog {
-    pub(super) fn start(files: LogFiles, tail: Tail, options: Options) -> io::Result<RunningLog> {
+    pub(super) fn start(
+        folder: &Path,
+        files: LogFiles,
+        tail: Tail,
+        options: Options,
+    ) -> io::Result<RunningLog> {
+        let (synced, syncs) = sync_channel(1);
         let log = Arc::new(Log {
             queue: Mutex::new(Queue {
                 buffer: Vec::new(),
@@ -115,11 +126,13 @@ impl RunningLog {
                 start: tail.start,
             }),
             progress: Progress::new(tail.end),
+            synced,
             files,
             cache: RecordCache::new(options.record_cache_bytes_max),
             options,
             hurried: AtomicUsize::new(0),
         });
+        let end = EndRecorder::start(folder, &log, syncs)?;
         let written = Arc::clone(&log);
         let thread = std::thread::Builder::new()
             .name(String::from("segment-log"))
@@ -127,6 +140,7 @@ impl RunningLog {
         Ok(RunningLog {
             log,
             thread: Some(thread),
+            _end: end,
         })
     }
 }
@@ -151,6 +165,12 @@ impl Log {
     /// Wakes the log's writer thread.
     pub(super) fn ring(&self) {
         self.wakeup.notify_one();
+    }
+
+    /// Wakes the recorder of the log's end.
+    pub(super) fn announce_sync(&self) {
+        // A full channel has that message already.
+        let _ = self.synced.try_send(());
     }
 
     pub(super) fn gather(&self) -> Gathering<'_> {
@@ -232,6 +252,7 @@ impl Writer {
                 .fail(&format!("the log cannot be written: {error}"));
         }
         log.progress.set_durable(end);
+        log.announce_sync();
         log.cache.shrink(end);
     }
 

@@ -38,12 +38,7 @@ impl LogFiles {
             if name.ends_with(UNFINISHED) {
                 fs::remove_file(&path)?;
             }
-            let start = name
-                .strip_suffix(SUFFIX)
-                .map(|hex| u64::from_str_radix(hex, 16));
-            if let Some(Ok(start)) = start
-                && start < POSITION_MAX
-            {
+            if let Some(start) = start_of(&path) {
                 let file = File::options().read(true).write(true).open(&path)?;
                 files.insert(start, Arc::new(file));
             }
@@ -140,6 +135,14 @@ impl LogFiles {
             Err(error) => Err(error),
         }
     }
+}
+
+/// The position at which a log file starts; none for another file.
+pub(super) fn start_of(path: &Path) -> Option<u64> {
+    let hex = path.file_name()?.to_str()?.strip_suffix(SUFFIX)?;
+    u64::from_str_radix(hex, 16)
+        .ok()
+        .filter(|start| *start < POSITION_MAX)
 }
 
 /// Converts a log position to an offset in the log file that starts at `start`.

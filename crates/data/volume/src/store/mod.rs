@@ -21,14 +21,14 @@
 //! - `append`, `synced`, `headers`, `extent` and `usage` do not block on disks. All else does: from a task, call it through
 //!   `tokio::task::spawn_blocking`.
 //!
-//! Owns the folder: `log/`, `page-files/` and their index `pages/`. Must not know quorums, completeness, epochs beyond comparing them: the caller says
+//! Owns the folder: `log/`, `durable-end`, `page-files/` and their index `pages/`. Must not know quorums, completeness, epochs beyond comparing them: the caller says
 //! which records are void, what may be coalesced, and who reads where.
 //!
 //! Invariants
 //! - After a write or a sync that failed every call fails: nothing is tried again. The process should end and open anew.
 //! - A record is in the log until it is in pages that are on disk. A version of a page stays while somebody may read it.
-//! - A torn end of the log is cut off, since it was never confirmed; any other damage is reported, see [`Damage`]. A bit that
-//!   flips in the very last batch looks like a torn end.
+//! - A torn end of the log is cut off, since it was never confirmed; any other damage is reported, see [`Damage`]. Damage to
+//!   the last second's batches looks like a torn end.
 //! - Memory: the headers of all records in the log, [`Options::record_cache_bytes_max`] of their contents, and what waits to
 //!   be written, up to [`QUEUE_BYTES_MAX`].
 
@@ -37,6 +37,7 @@ mod cache;
 mod coalesce;
 mod codec;
 mod copy;
+mod durable_end;
 mod entry;
 mod error;
 mod faults;
@@ -53,6 +54,7 @@ mod page_store;
 mod progress;
 mod read;
 mod replay;
+mod scrub_log;
 mod segment;
 mod segment_store;
 mod truncate;
@@ -69,4 +71,5 @@ pub use faults::Faults;
 pub use kept::Keep;
 pub use options::{Options, QUEUE_BYTES_MAX};
 pub use pace::Hurry;
+pub use scrub_log::scrub_log;
 pub use segment_store::SegmentStore;

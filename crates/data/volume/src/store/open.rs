@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, RwLock};
 use quorate_cipher::EncryptionMark;
 
 use super::codec::{BATCH_HEADER_BYTES, finish_batch};
+use super::durable_end::read_durable_end;
 use super::entry::FoundSegment;
 use super::error::StoreError;
 use super::layers::Layers;
@@ -34,7 +35,7 @@ impl SegmentStore {
         // Open the page store first: its lock also keeps other processes away from the log.
         let pages = PageStore::open(folder, &options)?;
         let files = LogFiles::open(&folder.join("log"))?;
-        let (mut tail, replayed, damaged) = read_log(&files)?;
+        let (mut tail, replayed, damaged) = read_log(&files, read_durable_end(folder))?;
         let opened_at = tail.end;
         if !mark.is_complete() {
             // Start another log file. The newest file begins with a copy of the last batch, which may be unencrypted, so that file
@@ -42,7 +43,7 @@ impl SegmentStore {
             (tail.file, tail.start) = (files.create(tail.end, tail.next_number, &[])?, tail.end);
         }
         let joined = join(&pages, replayed, damaged)?;
-        let running = RunningLog::start(files, tail, options)?;
+        let running = RunningLog::start(folder, files, tail, options)?;
         let store = SegmentStore {
             inner: Arc::new(Inner {
                 mark,
@@ -76,8 +77,11 @@ impl SegmentStore {
 }
 
 /// Replays the segment store's log at startup. Returns the log's end, the replayed state, and whether any of the log is damaged.
-pub(super) fn read_log(files: &LogFiles) -> Result<(Tail, Replayed, bool), StoreError> {
-    let mut tail = seal_tail(files)?;
+pub(super) fn read_log(
+    files: &LogFiles,
+    durable_end: u64,
+) -> Result<(Tail, Replayed, bool), StoreError> {
+    let mut tail = seal_tail(files, durable_end)?;
     let mut replayed = replay(files, tail.end, &Restarts::new())?;
     let damaged = replayed.damaged;
     if !replayed.restarts.is_empty() {
@@ -89,7 +93,7 @@ pub(super) fn read_log(files: &LogFiles) -> Result<(Tail, Replayed, bool), Store
 
 /// Starts a new log file with a copy of the intact part of the log's last batch. That batch may never have been synced: after a
 /// failed fsync, the page cache still serves it.
-fn seal_tail(files: &LogFiles) -> Result<Tail, StoreError> {
+fn seal_tail(files: &LogFiles, durable_end: u64) -> Result<Tail, StoreError> {
     let Some(newest) = files.starts().last().copied() else {
         let file = files.create(0, 1, &[])?;
         return Ok(Tail {
@@ -137,6 +141,11 @@ fn seal_tail(files: &LogFiles) -> Result<Tail, StoreError> {
     if header.is_none() {
         // Do not replace a file with a damaged header: it must stay until the damage is reported.
         start = (start + batch.len() as u64).max(newest + 1);
+        batch.clear();
+    }
+    if start + (batch.len() as u64) < durable_end {
+        // The log has lost its end. Going on behind that leaves a hole, which is damage like any other.
+        start = durable_end;
         batch.clear();
     }
     let file = files.create(start, next_number, &batch)?;

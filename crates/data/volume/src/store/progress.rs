@@ -40,6 +40,10 @@ impl Progress {
         self.changed.notify_all();
     }
 
+    pub(super) fn durable(&self) -> u64 {
+        self.reached.borrow().durable
+    }
+
     pub(super) fn set_durable(&self, to: u64) {
         self.change(|reached| reached.durable = to);
     }

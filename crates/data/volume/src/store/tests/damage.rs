@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::super::log_files::LogFiles;
 use super::super::open::read_log;
-use super::super::{Damage, Options, SegmentStore, StoreError};
+use super::super::{Damage, Options, SegmentStore, StoreError, durable_end, scrub_log};
 use super::fixture::*;
 use crate::protocol::{Lsn, PageId};
 
@@ -70,9 +70,29 @@ fn the_last_batch_may_be_cut_at_any_byte() {
     }
 }
 
+#[test]
+fn a_log_that_has_lost_its_synced_end_is_damaged() {
+    for last in ["r1-1", "r1-2", "r0-3"] {
+        let mut fixture = three_batches();
+        let folder = fixture.folder.path().to_owned();
+        assert_eq!(scrub_log(&folder).unwrap(), None);
+        let file = log_files(&folder).pop().unwrap();
+        let whole = fs::read(&file).unwrap();
+        fs::write(&file, &whole[..place(&whole, last) + 4]).unwrap();
+        assert!(scrub_log(&folder).unwrap().is_some(), "{last}");
+        for _ in 0..2 {
+            assert!(
+                fixture.reopen().iter().all(|it| it.damage.is_some()),
+                "{last}"
+            );
+            assert_eq!(scrub_log(&folder).unwrap(), None);
+        }
+    }
+}
+
 /// The last record of each segment in the log, and whether anything is damaged.
 fn lasts_of(log: &Path) -> (Vec<u64>, bool) {
-    let (_, replayed, damaged) = read_log(&LogFiles::open(log).unwrap()).unwrap();
+    let (_, replayed, damaged) = read_log(&LogFiles::open(log).unwrap(), 0).unwrap();
     let segments = replayed.segments.values();
     (
         segments.map(|segment| segment.index.last().0).collect(),
@@ -83,6 +103,7 @@ fn lasts_of(log: &Path) -> (Vec<u64>, bool) {
 fn goes_on_where_it_was_cut(fixture: &Fixture, torn: &[u8], wanted: [u64; 2]) {
     let after = tempfile::tempdir().unwrap();
     copy_folder(fixture.folder.path(), after.path());
+    fs::remove_file(after.path().join(durable_end::FILE)).unwrap();
     fs::write(&log_files(after.path())[0], torn).unwrap();
     for _ in 0..2 {
         let (store, found) = open(after.path(), &fixture.options);
