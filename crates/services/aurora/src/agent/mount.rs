@@ -7,6 +7,7 @@ use std::process::Stdio;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::Signal;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::{mpsc, watch};
@@ -23,6 +24,9 @@ use crate::mount::{MOUNT_COMMAND, MountNews, MountOrder, MountSpec, MountStep};
 const ORDERS_MAX: usize = 16;
 /// How long a mount process has to end once it is told to.
 const END_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A mounted process reports twice a second. One that has not for this many seconds is hung, and so is its engine.
+const SILENT_S_MAX: u32 = 20;
 
 const ENDED: &str = "the mount process has ended";
 
@@ -78,7 +82,7 @@ impl MountProcess {
         let (orders, waiting) = mpsc::channel(ORDERS_MAX);
         let (sender, state) = watch::channel(MountState::default());
         tokio::spawn(give_orders(stdin, waiting));
-        tokio::spawn(hear(stdout, sender));
+        tokio::spawn(hear(stdout, sender, child.id()));
         Ok(MountProcess {
             child,
             mountpoint: spec.mountpoint.clone(),
@@ -112,12 +116,7 @@ impl MountProcess {
     /// Unmounts the volume. No engine may run on it any more.
     pub(super) async fn end(mut self) {
         // Send a signal: the process's standard input would close only once all command senders are dropped.
-        let pid = self.child.id().and_then(|pid| i32::try_from(pid).ok());
-        if let Some(pid) = pid {
-            let pid = nix::unistd::Pid::from_raw(pid);
-            // Ignore the error: the process may have exited already.
-            let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM);
-        }
+        signal(self.child.id(), Signal::SIGTERM);
         if tokio::time::timeout(END_TIMEOUT, self.child.wait())
             .await
             .is_err()
@@ -177,10 +176,32 @@ async fn give_orders(mut stdin: ChildStdin, mut waiting: mpsc::Receiver<MountOrd
     }
 }
 
-async fn hear(stdout: ChildStdout, reported: watch::Sender<MountState>) {
+fn signal(pid: Option<u32>, signal: Signal) {
+    if let Some(pid) = pid.and_then(|pid| i32::try_from(pid).ok()) {
+        // Ignore the error: the process may have exited already.
+        let _ = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), signal);
+    }
+}
+
+async fn hear(stdout: ChildStdout, reported: watch::Sender<MountState>, pid: Option<u32>) {
     let started = Instant::now();
     let mut lines = BufReader::new(stdout).lines();
-    while let Ok(Some(line)) = lines.next_line().await {
+    // Counted second by second, so that a pause of the whole host counts as one.
+    let mut silent_s = 0;
+    loop {
+        let line = match tokio::time::timeout(Duration::from_secs(1), lines.next_line()).await {
+            Ok(Ok(Some(line))) => line,
+            Ok(_) => break,
+            Err(_) => {
+                silent_s += u32::from(reported.borrow().mounted.is_some());
+                if silent_s == SILENT_S_MAX {
+                    tracing::warn!(pid, "a hung mount process is killed");
+                    signal(pid, Signal::SIGKILL);
+                }
+                continue;
+            }
+        };
+        silent_s = 0;
         match serde_json::from_str(&line) {
             Ok(news) => {
                 reported.send_modify(|state| take(state, news, started.elapsed()));
