@@ -117,6 +117,16 @@ impl Directory {
     /// The key is unknown, inactive or expired.
     pub fn find(&self, id: &str, token: Option<&str>) -> Result<Arc<AccessKey>> {
         let mut state = self.state()?;
+        if state
+            .regions
+            .iter()
+            .all(|it| it.revision == Revision::default())
+        {
+            // A client retries this, and not the refusal of its key.
+            return Err(
+                CatalogError::Unavailable(String::from("this host has not read it yet")).into(),
+            );
+        }
         let name = token.unwrap_or(id);
         let cached = state
             .cached
