@@ -2,6 +2,7 @@
 
 import datetime
 import shutil
+import signal
 
 import pytest
 
@@ -11,7 +12,7 @@ from harness.database import Database
 from harness.host_region import HOSTS, needs_hosts, three_hosts
 from harness.items import dynamodb, ids, make_table
 from harness.poll import until
-from harness.restores import now, restore, wait_restorable
+from harness.restores import moment, now, restore, wait_restorable
 
 pytestmark = [
     needs_hosts,
@@ -125,3 +126,29 @@ def test_clusters_clones_and_tables_are_backed_up_anew_in_an_emptied_archive(reg
     )
     tables.get_waiter("table_exists").wait(TableName="copy", WaiterConfig={"Delay": 1, "MaxAttempts": 90})
     assert set(ids(tables, "copy", ConsistentRead=True)) == {"one"}
+
+
+def test_no_new_backups_begin_while_all_hosts_lack_the_archives_mount(region, rds):
+    shared = region.folder / "shared"
+
+    def restart(script):
+        region.kill(*HOSTS)
+        for host in HOSTS:
+            region.hosts.start(host, f"sh -c '{script}; exec {region.command(host)}'")
+        region.wait_whole()
+
+    mount = f"mount --bind {shared} {region.archive}"
+    region.signal(HOSTS, signal.SIGSTOP)
+    region.archive.rename(shared)
+    region.archive.mkdir()
+    restart(mount)
+    database = Database(region, rds.create("shop"))
+    database.ask("create table sales as select 1 n")
+    wait_restorable(rds, "shop")
+    before = moment()
+    wait_restorable(rds, "shop", before)
+    restart("true")
+    until(lambda: region.quorate("status").count("is not mounted") == len(HOSTS), 60, "all hosts warn")
+    assert list(region.archive.iterdir()) == []
+    restart(mount)
+    assert restore(rds, database, "before", before).ask("select n from sales") == [(1,)]

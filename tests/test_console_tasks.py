@@ -461,3 +461,22 @@ def test_a_global_cluster_shows_its_members_and_is_switched_over(browser, make_r
         expect(panel(page, "Members").get_by_role("row", name="west eu-west-1 Primary")).to_be_visible()
         go(page, "west")
         expect(page.get_by_role("main")).to_contain_text("Aurora: DB cluster · eu-west-1")
+
+
+def test_a_copy_is_scrubbed_rebuilt_and_opened(page, region):
+    rds = Rds(region)
+    Database(region, rds.create("ledger", MultiAZ=True)).ask("create table t as select 7 n")
+    (standby,) = (row["node"] for row in region.json("copies", "ledger") if row["role"] == "standby")
+    go(page, "Resources", "ledger", "Copies")
+    press(page, "Scrub")
+    expect(page.get_by_role("dialog").get_by_text("intact: ")).to_have_count(2)
+    page.keyboard.press("Escape")
+    press(page, f"Go on from this copy: {standby}")
+    expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("Use a failover")
+    page.keyboard.press("Escape")
+    task(page, f"Rebuild: {standby}")
+    (copy,) = until(lambda: [row for row in region.json("copies", "ledger") if row["id"]], 90, "it is retired")
+    task(page, f"Open: {copy['id']}")
+    assert Database(region, rds.wait_available("ledger-retired")).one("select n from t") == 7
+    for name in ("ledger", "ledger-retired"):
+        rds.delete(name)

@@ -1,8 +1,7 @@
-"""Damaged and hung copies in a region on one machine, and the operator's tools for them."""
+"""Damaged and hung copies in a region on one machine."""
 
 import concurrent.futures
 import contextlib
-import itertools
 import os
 import signal
 import urllib.request
@@ -10,25 +9,31 @@ from pathlib import Path
 
 import pytest
 
-from harness import faults, processes, runbooks
+from harness import faults, processes
 from harness.aurora import Clusters
 from harness.aws import Rds
-from harness.caches import Caches
 from harness.damage import content, flip, overwrite
-from harness.database import Database
-from harness.items import dynamodb, ids, make_table
-from harness.mysql import MysqlDatabase
+from harness.damage_steps import (
+    ROWS,
+    assert_both_copies_have_all,
+    copies,
+    data_of,
+    retired,
+    scrub_cleanly,
+    shops,
+    table_file,
+    wait_rebuilt,
+)
+from harness.damage_subjects import MultiAzCluster
 from harness.poll import holds, until
 from harness.restores import wait_restorable
 
 pytestmark = [pytest.mark.rotates("damages further copies"), pytest.mark.takes_turns("engine")]
 
 ENGINES = ["postgres", "mariadb"]
-ROWS = 500
 PAGE = 8192
 # Longer than it takes to find a hung primary.
 WATCHED_S = 25
-NUMBERS = itertools.count(1)
 
 
 @pytest.fixture(scope="module")
@@ -40,60 +45,8 @@ def region(make_region):
 
 @pytest.fixture
 def shop(rds, whole):
-    """Makes an instance with a table of rows, for one test. Events outlast it, so each has a name of its own."""
-    name = f"shop-{next(NUMBERS)}"
-
-    def make(engine="postgres", **more):
-        described = rds.create(name, Engine=engine, **{"MultiAZ": True, **more})
-        database = (Database if engine == "postgres" else MysqlDatabase)(whole, described)
-        database.ask("create table sales (n int primary key, note varchar(300))")
-        database.ask("insert into sales values " + ", ".join(f"({n}, repeat('x', 300))" for n in range(ROWS)))
-        return database
-
-    yield make
-    rds.delete(name)
-    assert not list(whole.data.glob("regions/*/nodes/*/retired/*/files"))
-
-
-def data_of(database, role):
-    region = database.region
-    (data,) = region.node_folder(faults.member(region, database.identifier, role)["node"]).glob("members/*/data")
-    return data
-
-
-def table_file(database, role):
-    is_postgres = type(database) is Database
-    name = database.one("select pg_relation_filepath('sales')") if is_postgres else "shop/sales.ibd"
-    return data_of(database, role) / name
-
-
-def copies(region, name):
-    return region.json("copies", name)
-
-
-def retired(database):
-    return [row for row in copies(database.region, database.identifier) if row["role"] == "retired"]
-
-
-def scrub_cleanly(database):
-    scrub = database.region.run("scrub", database.identifier, check=False)
-    assert scrub.returncode == 0, scrub.stdout + scrub.stderr
-
-
-def wait_rebuilt(database):
-    until(lambda: any("fresh copy" in row["health"] for row in retired(database)), 90, "the old copy is retired")
-    faults.wait_in_sync(database.region, database.identifier)
-    scrub_cleanly(database)
-
-
-def assert_both_copies_have_all(database):
-    database.wait("select count(note) from sales", ROWS, 60)
-    _, standby = faults.wait_in_sync(database.region, database.identifier)
-    rds = Rds(database.region)
-    rds.wait_available(database.identifier)
-    rds.api.reboot_db_instance(DBInstanceIdentifier=database.identifier, ForceFailover=True)
-    faults.wait_primary(database.region, database.identifier, standby)
-    database.wait("select count(note) from sales", ROWS, 60)
+    with shops(rds) as make:
+        yield make
 
 
 def metric(region, name):
@@ -160,14 +113,23 @@ def test_tables_that_come_and_go_are_no_damage(region, rds, shop, engine):
     assert [event for event in rds.events(database.identifier) if "damaged" in event] == []
 
 
-def test_a_table_whose_file_is_missing_is_found(region, rds, shop):
+@pytest.mark.parametrize(
+    ("harm", "finding"),
+    [
+        (Path.unlink, "shop.sales cannot be opened"),
+        (lambda file: file.with_suffix(".frm").unlink(), "sales.frm is missing"),
+        (lambda file: overwrite(file, 10 * PAGE, content(file)[8 * PAGE : 10 * PAGE]), "page 5 of shop/sales.ibd"),
+    ],
+    ids=["rows", "definition", "misplaced-page"],
+)
+def test_a_table_that_innodb_has_lost_is_found(region, rds, shop, harm, finding):
     database = shop("mariadb")
     file = table_file(database, "primary")
     region.stop()
-    file.unlink()
+    harm(file)
     region.start()
     region.run("wait", within=120)
-    assert "shop.sales cannot be opened" in region.run("scrub", database.identifier, check=False).stdout
+    assert finding in region.run("scrub", database.identifier, check=False).stdout
     wait_rebuilt(database)
     assert_both_copies_have_all(database)
 
@@ -183,6 +145,100 @@ def test_no_copy_is_given_up_for_one_that_is_damaged_elsewhere(region, shop):
     until(lambda: metric(region, "node_damaged_copies") == 2, 30, "both nodes warn")
     assert "No other copy is known to be intact" in region.run("status").stdout
     assert (faults.zone_of(region, database.identifier, "primary"), retired(database)) == (primary, [])
+
+
+def test_a_client_that_meets_a_bad_page_has_it_mended(region, rds, shop):
+    database = shop()
+    file = table_file(database, "primary")
+    region.stop()
+    flip(file, 100)
+    region.start()
+    database.serves(60)
+    with pytest.raises(database.ERRORS, match="invalid page"):
+        database.ask("select count(note) from sales")
+    wait_rebuilt(database)
+    assert_both_copies_have_all(database)
+
+
+def test_a_clusters_second_standby_leads_if_it_alone_is_intact(region, whole):
+    cluster = MultiAzCluster(region, "triple", "postgres")
+    database = cluster.database
+    database.ask("create table notes as select generate_series(1, 500) n")
+    scrub_cleanly(database)
+    name = database.one("select pg_relation_filepath('notes')")
+    for row in copies(region, "triple"):
+        if row["health"] != "not in sync":
+            flip(next(region.node_folder(row["node"]).glob(f"members/*/data/{name}")), 100)
+    assert region.run("scrub", "triple", check=False).stdout.count("fails its checksum") == 2
+    until(lambda: sum("fresh copy" in row["health"] for row in retired(database)) == 2, 180, "both are rebuilt")
+    database.wait("select count(*) from notes", 500, 60)
+    cluster.delete()
+    until(lambda: not cluster.clusters.api.describe_db_clusters()["DBClusters"], 60, "the cluster is gone")
+
+
+def wait_checkpoint_recorded(database, role):
+    scrub_cleanly(database)
+    record, redo = data_of(database, role).parent / "checkpoint.json", "select (redo_lsn - '0/0')::bigint"
+    redo = database.one(f"{redo} from pg_control_checkpoint()")
+    until(lambda: f'"redo":{redo},'.encode() in content(record), 20, "the checkpoint is recorded")
+
+
+@pytest.mark.parametrize("harm", ["short", "commits"])
+def test_a_standby_that_has_lost_pages_hands_back_instead_of_leading(region, rds, shop, harm):
+    database = shop()
+    wait_checkpoint_recorded(database, "standby")
+    if harm == "short":
+        os.truncate(table_file(database, "standby"), PAGE)
+    else:
+        overwrite(data_of(database, "standby") / "pg_xact/0000", 0, bytes(PAGE))
+    rds.wait_available(database.identifier)
+    rds.api.reboot_db_instance(DBInstanceIdentifier=database.identifier, ForceFailover=True)
+    rds.wait_event(database.identifier, "missing or outdated")
+    wait_rebuilt(database)
+    assert_both_copies_have_all(database)
+
+
+@pytest.mark.parametrize("harm", ["base/*/pg_filenode.map", "pg_twophase/*"])
+def test_a_primary_that_has_lost_a_small_file_does_not_lead_again(region, rds, shop, harm):
+    group = {"DBParameterGroupName": f"lost-{harm[:2]}"}
+    (version,) = rds.api.describe_db_engine_versions(Engine="postgres", DefaultOnly=True)["DBEngineVersions"]
+    rds.api.create_db_parameter_group(
+        **group, DBParameterGroupFamily=version["DBParameterGroupFamily"], Description="-"
+    )
+    setting = {"ParameterName": "max_prepared_transactions", "ParameterValue": "5", "ApplyMethod": "pending-reboot"}
+    rds.api.modify_db_parameter_group(**group, Parameters=[setting])
+    database = shop(**group)
+    with database.connect() as connection:
+        for statement in ("begin", "delete from sales where n = 1", "prepare transaction 'late'"):
+            connection.execute(statement)
+    wait_checkpoint_recorded(database, "primary")
+    files = list(data_of(database, "primary").glob(harm))
+    region.stop()
+    for file in files:
+        file.unlink()
+    region.start()
+    wait_rebuilt(database)
+    database.ask("rollback prepared 'late'")
+    assert_both_copies_have_all(database)
+
+
+def test_an_only_copy_may_lose_what_was_dropped_but_nothing_else(region, rds, shop):
+    database = shop(MultiAZ=False)
+    for statement in ("create database other", *(f"create table t{n} as select * from sales" for n in range(4))):
+        database.ask(statement)
+    zone, file = faults.zone_of(region, database.identifier, "primary"), table_file(database, "primary")
+    wait_checkpoint_recorded(database, "primary")
+    for statement in ("drop table t0", "truncate t1", "delete from t2", "vacuum t2", "vacuum full t3"):
+        database.ask(statement)
+    region.zone("kill", zone)
+    region.zone("start", zone)
+    database.wait("select count(*) from t3", ROWS, 60)
+    assert [event for event in rds.events(database.identifier) if "damaged" in event] == []
+    region.stop()
+    os.truncate(file, PAGE)
+    region.start()
+    rds.wait_event(database.identifier, f"{file.name} is missing or outdated")
+    rds.wait(database.identifier, lambda found: found["DBInstanceStatus"] == "failed", "failed")
 
 
 def damage_only_log(database):
@@ -224,23 +280,6 @@ def test_an_only_copy_that_would_recover_short_waits_for_the_operator(region, rd
     assert ROWS <= database.one("select count(*) from sales") < ROWS + 50
 
 
-@pytest.mark.parametrize("engine", ENGINES)
-def test_the_operator_rebuilds_a_standby_but_not_a_primary(region, shop, engine):
-    database = shop(engine)
-    nodes = {row["role"]: row["node"] for row in copies(region, database.identifier)}
-    assert (
-        "Fail over first"
-        in region.run("copies", database.identifier, "--rebuild", nodes["primary"], check=False).stderr
-    )
-    refused = region.run(
-        "copies", database.identifier, "--continue-from", nodes["standby"], "--accept-loss", check=False
-    )
-    assert "Use a failover" in refused.stderr
-    region.run("copies", database.identifier, "--rebuild", nodes["standby"])
-    wait_rebuilt(database)
-    assert_both_copies_have_all(database)
-
-
 def stop_engine(database):
     """Stops the primary's engine without ending it, and leaves its guard and its node alone."""
     data = data_of(database, "primary")
@@ -257,6 +296,16 @@ def test_a_hung_primary_fails_over(region, rds, shop, engine):
     faults.wait_primary(region, database.identifier, standby, within=30)
     rds.wait_event(database.identifier, "was hung")
     database.wait("select count(*) from sales", ROWS, 30)
+
+
+def test_a_standby_whose_replay_hangs_is_killed(region, rds, shop):
+    database = shop()
+    data = data_of(database, "standby")
+    (replay,) = [pid for pid in processes.of_folder(data.parent) if "startup" in str(processes.command(pid))]
+    processes.send(replay, signal.SIGSTOP)
+    database.ask("update sales set note = 'later'")
+    rds.wait_event(database.identifier, "was hung", within=90)
+    assert_both_copies_have_all(database)
 
 
 @pytest.mark.parametrize("engine", ENGINES)
@@ -294,37 +343,24 @@ def test_a_lock_queue_that_fills_all_connections_is_no_hang(region, rds, shop, e
     assert [event for event in rds.events(database.identifier) if "hung" in event] == []
 
 
-def test_the_copies_of_the_other_services_are_shown_scrubbed_and_rebuilt(make_region):
-    region = make_region()
-    region.start()
-    tables = dynamodb(region)
-    make_table(tables, "orders")
-    tables.put_item(TableName="orders", Item={"id": {"S": "one"}})
-    Clusters(region).create("orders")
-    Caches(region).create_group("carts")
-    region.run("wait", within=120)
-    assert "table/orders, cluster/orders" in region.run("copies", "orders", check=False).stderr
-    assert sorted(row["health"] for row in copies(region, "carts")) == ["in sync", "in sync", "running"]
-    for name, count in [("table/orders", 3), ("cluster/orders", 6), ("catalog", 3)]:
-        assert region.run("scrub", name).stdout.count("intact") == 3
-        rows = copies(region, name)
-        assert len(rows) >= count, rows
-        assert all(row["scrubbed_at"] for row in rows), rows
-    region.run("copies", "table/orders", "--rebuild", "us-east-1b-1")
-
-    def set_aside():
-        return [row["node"] for row in copies(region, "table/orders") if row["role"] == "retired"]
-
-    assert until(set_aside, 90, "the old copy is set aside", quiet=(AssertionError,)) == ["us-east-1b-1"]
-    region.run("wait", within=120)
-    region.zone("kill", "us-east-1a")
-    assert until(lambda: ids(tables, "orders", ConsistentRead=True), 30, "it is read", quiet=(Exception,)) == {"one": 1}
+def test_the_metrics_say_that_a_hung_primary_takes_no_writes(region, rds, shop):
+    database = shop(MultiAZ=False)
+    until(lambda: metric(region, "resource_takes_writes") == 1, 20, "it takes writes")
+    stop_engine(database)
+    until(lambda: metric(region, "resource_takes_writes") == 0, 30, "it takes none")
+    until(lambda: metric(region, "resource_takes_writes") == 1, 60, "it takes writes again")
 
 
-def test_the_runbook_for_a_damaged_copy_works_as_it_is_written(make_region):
-    region = make_region()
-    region.start()
-    Rds(region).create("shop", MultiAZ=True)
-    standby = faults.member(region, "shop", "standby")["node"]
-    assert runbooks.follow(region, "A copy of a database is damaged", NODE=standby).count("intact") == 2
-    until(lambda: "retired" in region.run("copies", "shop").stdout, 60, "the old copy is retired")
+def test_a_writer_whose_mount_hangs_is_replaced(region, whole):
+    clusters = Clusters(region)
+    clusters.create("orders")
+    database = clusters.database("orders")
+    database.ask("create table sales as select 1 n")
+    children = [pid for pid in processes.pids() if "volume-mount" in processes.command(pid)]
+    mounts = [pid for pid in children if processes.parent(pid) in processes.of_folder(region.data)]
+    assert mounts
+    for pid in mounts:
+        processes.send(pid, signal.SIGSTOP)
+    until(lambda: not any(map(processes.runs, mounts)), 30, "the mounts are killed")
+    database.wait("insert into sales values (2) returning n", 2, 60)
+    clusters.delete("orders")

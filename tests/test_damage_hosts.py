@@ -2,11 +2,14 @@
 
 import shutil
 import subprocess
+import time
 import urllib.error
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
+from harness import faults
 from harness.aws import Rds
 from harness.database import Database
 from harness.host_region import HOSTS, needs_hosts, three_hosts
@@ -17,6 +20,8 @@ pytestmark = [needs_hosts, pytest.mark.timeout(500), pytest.mark.rotates("sets u
 
 THIRD = HOSTS[2]
 SPARE = "10.0.9.1"
+# Longer than it takes to find a hung primary.
+SATURATED_S = 30
 
 
 @pytest.fixture(scope="module")
@@ -55,6 +60,33 @@ def test_a_host_without_the_archives_mount_writes_nothing_there_and_cuts_nothing
     assert restore(rds, database, "after").ask("select n from sales order by n") == [(1,), (2,)]
     for name in ("shop", "before", "after"):
         rds.delete(name)
+
+
+def test_a_saturated_disk_is_no_hang(region):
+    region.wait_whole()
+    rds = Rds(region)
+    database = Database(region, rds.create("busy", MultiAZ=True))
+    database.ask("create table sales (note text)")
+    epoch, disk = faults.member(region, "busy", "primary")["epoch"], region.hosts.disks[region.host_of("busy")]
+    end = time.monotonic() + SATURATED_S
+
+    def write():
+        while time.monotonic() < end:
+            database.ask("insert into sales select repeat('x', 1000) from generate_series(1, 2000)")
+
+    with ThreadPoolExecutor() as pool:
+        writers = [pool.submit(write) for _ in range(4)]
+        # Every write waits for most of a second, and all get through in the end.
+        while not all(writer.done() for writer in writers):
+            disk.freeze()
+            wait(writers, timeout=0.8)
+            disk.thaw()
+            wait(writers, timeout=0.1)
+        for writer in writers:
+            writer.result()
+    assert faults.member(region, "busy", "primary")["epoch"] == epoch
+    assert [event for event in rds.events("busy") if "hung" in event] == []
+    rds.delete("busy")
 
 
 def test_a_gateway_that_is_cut_off_fails_its_health_check(region):

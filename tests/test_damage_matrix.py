@@ -37,6 +37,16 @@ ROUNDS = {
         "postgres-cluster follower data/pg_xact/N zeroed cold",
         "cache follower data/nodes.conf zeroed cold",
     ),
+    "checkpointed": (
+        "leader",
+        "postgres follower data/pg_xact/N zeroed cold",
+        "plain-cache leader data/dump.rdb missing cold",
+    ),
+    "archive": (
+        None,
+        "postgres archive None flipped running",
+        "table archive None missing running",
+    ),
     "mysql": (
         None,
         "mysql leader data/#innodb_redo/#ib_redoN zeroed cold",

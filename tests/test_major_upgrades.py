@@ -7,6 +7,7 @@ import pytest
 from harness import faults, roots
 from harness.aurora import endpoint_of
 from harness.aws import MASTER, PASSWORD, error_of
+from harness.damage_steps import open_retired
 from harness.database import Database
 from harness.faults import wait_in_sync
 from harness.mysql import MysqlDatabase, check_tables
@@ -198,6 +199,9 @@ def test_mariadb_gets_another_major_version_too(region, rds, later):
     assert till.one("select version()").startswith(version)
     assert till.ask("select n from kept where name = 'é'") == [(1,)]
     assert till.ask("call shout()") == [("ah",)]
+    before = open_retired(till, "an upgrade", "till-before")
+    assert (before.one("select left(version(), 5)"), before.one("select count(*) from kept")) == ("10.11", 2)
+    rds.delete("till-before")
     check_tables(till)
     wait_in_sync(region, "till")
 

@@ -43,7 +43,7 @@ RUN_ELSEWHERE = {
     ("docs/how-to/disasters.md", "All data is lost"): "test_disaster_restore.py",
     ("docs/how-to/disasters.md", "All hosts are lost"): "test_host_life.py",
     ("docs/how-to/disasters.md", "One backup from another archive"): "test_disaster_restore.py",
-    ("docs/how-to/disasters.md", "A copy of a database is damaged"): "test_damage.py",
+    ("docs/how-to/disasters.md", "A copy of a database is damaged"): "test_copy_tools.py",
     ("docs/how-to/disasters.md", "A file is damaged"): "test_disaster_rot.py",
     ("docs/how-to/disasters.md", "A disk is full"): "test_greedy.py",
     ("docs/how-to/disasters.md", "A region is lost"): "test_across_regions.py",

@@ -231,3 +231,27 @@ def test_an_older_disk_and_a_host_that_was_away_do_not_outvote_the_only_whole_co
 
     assert "later0" in dynamodb(region.through(away)).list_tables()["TableNames"]
     assert [name for name in names if "kept" not in ids(api, name, ConsistentRead=True)] == []
+
+
+def test_an_older_disk_and_a_host_that_was_away_wait_for_the_only_whole_copy_however_late(region):
+    older, away, whole = HOSTS
+    api = dynamodb(region)
+    make_table(api, "orders")
+    image = region.snapshot(older)
+    region.kill(away)
+
+    def newest_copy():
+        return max(int(file.stem) for file in region.archive.glob("catalog/*/*/*.meta"))
+
+    seen = newest_copy()
+    until(lambda: newest_copy() > seen + 2, 60, "the region has gone on")
+    api.put_item(TableName="orders", Item={"id": {"S": "kept"}})
+    region.kill(older, whole)
+    region.roll_back(older, image)
+
+    region.start(older, away)
+    for host in (older, away):
+        until(lambda host=host: "waits for one that is up to date" in region.log(host).read_text(), 60, "it waits")
+    region.start(whole)
+    region.wait_whole()
+    assert "kept" in ids(api, "orders", ConsistentRead=True)

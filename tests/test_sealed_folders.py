@@ -9,6 +9,7 @@ from harness import faults
 from harness.aurora import Clusters
 from harness.aws import Rds, error_of
 from harness.caches import Caches, connect, primary_of
+from harness.damage_steps import open_retired, retired
 from harness.database import Database
 from harness.disasters import warnings
 from harness.disks import Disk, has_loop_devices
@@ -115,3 +116,18 @@ def test_a_host_that_cannot_seal_says_so_or_refuses(on_disk):
     caches.create_group("plain", replicas=0)
     caches.delete_group("cache")
     until(lambda: region.run("status").stdout.count("are not encrypted") == 2, 20, "a deleted resource has no warning")
+
+
+def test_a_retired_copy_stays_encrypted_and_is_opened(on_disk):
+    region, disk = on_disk("encrypt", require_sealed_storage=True)
+    rds = Rds(region)
+    database = Database(region, rds.create("pair", StorageEncrypted=True, MultiAZ=True))
+    database.ask(f"create table kept as select '{SECRET}' as word")
+    rds.api.modify_db_instance(DBInstanceIdentifier="pair", MultiAZ=False, ApplyImmediately=True)
+    until(lambda: retired(database), 60, "the standby's copy is retired")
+    region.stop()
+    disk.unmount()
+    assert markers_on(disk) == set()
+    disk.mount()
+    region.start()
+    assert open_retired(database, "no longer placed", "opened").one("select word from kept") == SECRET

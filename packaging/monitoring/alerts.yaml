@@ -61,6 +61,14 @@ groups:
           summary: The {{ $labels.kind }} {{ $labels.id }} lacks some of its copies.
           action: Run `quorate wait`, which names each missing copy. Start its node, or add a node to its zone.
 
+      - alert: QuorateCopyDamaged
+        expr: max by (region, node) (quorate_node_damaged_copies) > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: The node {{ $labels.node }} has a damaged copy.
+          action: Read its warning in `quorate status`, and run `quorate copies` for that resource. Check the node's disk.
+
       - alert: QuorateDiskAlmostFull
         expr: min by (region, node) (quorate_node_disk_free_bytes / quorate_node_disk_size_bytes) < 0.05
         for: 2m

@@ -23,7 +23,8 @@ from .page import NODES
 from .poll import holds, until
 
 BATCH = 20
-MENDED_S = 75
+# A cache without durability waits a minute for its primary.
+MENDED_S = 120
 RECORDED_S = 2
 RESTARTS = threading.Lock()
 SETTINGS = "lease_ms = 3000\nmargin_ms = 250\nstandby_loss_ms = 8000\n"
@@ -32,7 +33,7 @@ SETTINGS = "lease_ms = 3000\nmargin_ms = 250\nstandby_loss_ms = 8000\n"
 @dataclass(frozen=True)
 class Case:
     subject: str
-    # `leader` or `follower`.
+    # `leader`, `follower` or `archive`.
     copy: str
     # One of `kinds_below`; none is drawn from the listing.
     kind: str | None
@@ -45,12 +46,14 @@ class Case:
 
     @staticmethod
     def parse(text):
-        return Case(*text.split())
+        return Case(*(None if word == "None" else word for word in text.split()))
 
     @staticmethod
     def draw(subject, dice):
         when = dice.choice(["running", "cold", "cold"])
-        return Case(subject, dice.choice(["leader", "follower"]), None, dice.choice(sorted(HARMS)), when)
+        return Case(
+            subject, dice.choice(["leader", "follower"] * 3 + ["archive"]), None, dice.choice(sorted(HARMS)), when
+        )
 
 
 @dataclass
@@ -60,7 +63,6 @@ class Trial:
     case: Case
     subject: Subject
     dice: random.Random
-    node: str = ""
     file: Path | None = None
     before: bytes = b""
     # What the resource showed before the damage.
@@ -78,8 +80,9 @@ class Trial:
         subject, began = self.subject, time.time()
         self.write()
         self.wait_mended()
-        self.node = subject.node_of(self.case.copy)
-        kinds = kinds_below(subject.folder_on(self.node))
+        if self.case.copy == "archive" and not subject.ARCHIVED:
+            self.case = replace(self.case, copy="follower")
+        kinds = self.list_files()
         # Half of the cases go to the few files that take the writes.
         busy = [kind for kind, files in kinds.items() if files[0].exists() and files[0].stat().st_mtime >= began]
         self.case = replace(
@@ -90,6 +93,17 @@ class Trial:
         self.before = content(self.file)
         self.retired, self.events = self.count_retired(), len(subject.events() or ())
         self.write()
+
+    def list_files(self):
+        subject = self.subject
+        if self.case.copy != "archive":
+            return kinds_below(subject.folder_on(subject.node_of(self.case.copy)))
+
+        def archived():
+            folders = (kinds_below(subject.region.archive / folder) for folder in subject.ARCHIVED)
+            return {kind: files for kinds in folders for kind, files in kinds.items()}
+
+        return until(archived, MENDED_S, "it has a backup")
 
     def count_retired(self):
         """Of the copies that were replaced whole."""
@@ -124,6 +138,10 @@ class Trial:
             assert any(re.search("damaged|does not start|rebuilt", event) for event in events[self.events :]), (
                 "no event names it"
             )
+
+    def judge_restore(self):
+        if self.case.copy == "archive":
+            self.subject.check_restore()
 
     def take(self, *steps):
         """Takes steps until one fails."""
@@ -173,6 +191,7 @@ class Matrix:
             take("cold", Trial.strike)
             self.boot(last)
             take(None, Trial.judge)
+            take(None, Trial.judge_restore)
         return trials
 
     def let_logs_be_recorded(self):
@@ -217,13 +236,17 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--rounds", type=int, default=10)
+    parser.add_argument("--case", action="append", type=Case.parse, help="play only this one, as it was printed")
+    parser.add_argument("--late", choices=["leader", "follower"], help="the copy of that case whose host starts late")
     parser.add_argument("subjects", nargs="*", default=sorted(SUBJECTS))
     asked = parser.parse_args()
     played, findings = 0, []
-    with matrix_of(asked.subjects, asked.seed) as matrix:
-        for _ in range(asked.rounds):
-            late = matrix.dice.choice([None, None, "leader", "follower"])
-            cases = [Case.draw(name, matrix.dice) for name in matrix.dice.sample(asked.subjects, len(asked.subjects))]
+    names = [case.subject for case in asked.case] if asked.case else asked.subjects
+    with matrix_of(names, asked.seed) as matrix:
+        for _ in range(1 if asked.case else asked.rounds):
+            late = asked.late if asked.case else matrix.dice.choice([None, None, "leader", "follower"])
+            cases = asked.case or [Case.draw(name, matrix.dice) for name in matrix.dice.sample(names, len(names))]
+            print(f"round with {late or 'no'} host late", flush=True)
             for trial in matrix.play(cases, late):
                 played += 1
                 print(f"FOUND {trial.finding}" if trial.finding else f"held  {trial.case}", flush=True)

@@ -1,20 +1,26 @@
 """The resources of the matrix of damage: how each is written, read, found on its hosts, and judged to be whole."""
 
+import itertools
+import re
 from pathlib import Path
 
 import redis
 from botocore.exceptions import BotoCoreError, ClientError
 
+from . import faults
 from .aurora import Clusters, endpoint_of
 from .aws import Rds
-from .caches import Caches, follow_slots
+from .caches import Caches, connect, follow_slots, members, primary_of
 from .database import Database
+from .dynamodb import set_recovery, wait_active
 from .items import dynamodb, ids, make_table
 from .mysql import MysqlDatabase
 from .page import NODES
-from .restores import restore
+from .poll import until
+from .restores import RESTORABLE_S, moment, restore
 
 API_ERRORS = (BotoCoreError, ClientError)
+RESTORES = itertools.count(1)
 HEALTHY = ("running", "in sync", "sound")
 
 
@@ -25,13 +31,20 @@ class Subject:
     COPIES = 3
     # Its folder in a node's.
     FOLDER = ""
+    # The folders of the archive that have its backups, among others'.
+    ARCHIVED = ()
 
     def __init__(self, region, name):
         self.region, self.name = region, name
         self.acknowledged = set()
 
     def copies(self):
-        return self.region.json("copies", self.name)
+        if self.region.has_copy_tools:
+            return self.region.json("copies", self.name)
+        # The first release tells the copies of an instance only in its status.
+        rows = [faults.member(self.region, self.name, role) for role in ("primary", "standby")]
+        is_well = rows[0]["engine"] == "leading" and rows[1]["in_sync"]
+        return [row | {"health": "running" if is_well else "not running"} for row in rows]
 
     def live_copies(self):
         return [row for row in self.copies() if row["role"] != "retired"]
@@ -43,7 +56,8 @@ class Subject:
         return True
 
     def scrub(self):
-        self.region.quorate("scrub", self.name)
+        if self.region.has_copy_tools:
+            self.region.quorate("scrub", self.name)
 
     def node_of(self, copy):
         """The node of the `leader`, or of a `follower`."""
@@ -61,7 +75,7 @@ class Subject:
         return None
 
     def check_restore(self):
-        """Stores are restored by `test_disaster_restore`."""
+        """For a resource that can be restored to the latest time."""
 
     def delete(self):
         """Takes a resource away that stays broken."""
@@ -93,7 +107,9 @@ class MultiAz(SqlSubject):
         super().__init__(region, name)
         self.rds = Rds(region)
         described = self.create(engine)
-        self.FOLDER = f"members/{self.rds.describe(name)['DbiResourceId']}"
+        resource = self.rds.describe(name)["DbiResourceId"]
+        self.FOLDER = f"members/{resource}"
+        self.ARCHIVED = (f"rds/instance-backup/{resource}", "rds/snapshot")
         self.begin((Database if engine == "postgres" else MysqlDatabase)(region, described))
 
     def create(self, engine):
@@ -103,7 +119,16 @@ class MultiAz(SqlSubject):
         return self.rds.events(self.name)
 
     def check_restore(self):
-        restored = restore(self.rds, self.database, f"{self.name}-back")
+        source = self.database.identifier
+        events = self.rds.api.describe_events(SourceIdentifier=source, SourceType="db-instance")["Events"]
+        damaged = [event["Date"] for event in events if "backup is damaged" in event["Message"]]
+
+        def has_new_base():
+            snapshots = self.rds.api.describe_db_snapshots(DBInstanceIdentifier=source)["DBSnapshots"]
+            return any(it["Status"] == "available" and it["SnapshotCreateTime"] >= max(damaged) for it in snapshots)
+
+        until(lambda: not damaged or has_new_base(), RESTORABLE_S, "a snapshot follows the damage")
+        restored = restore(self.rds, self.database, f"{self.name}-back-{next(RESTORES)}")
         assert {number for (number,) in restored.ask("select n from sales")} == self.acknowledged
         self.rds.ask_delete(restored.identifier)
 
@@ -117,6 +142,7 @@ class ReadReplica(MultiAz):
     def __init__(self, region, name, engine):
         super().__init__(region, name, engine)
         self.reader = type(self.database)(region, self.rds.describe(name))
+        self.ARCHIVED = ()
 
     def create(self, engine):
         source = self.rds.create(f"{self.name}-source", Engine=engine)
@@ -152,7 +178,17 @@ class Aurora(SqlSubject):
         super().__init__(region, name)
         self.clusters = Clusters(region)
         self.clusters.create(name)
+        self.ARCHIVED = ("rds/cluster-backup", "rds/cluster-snapshot")
         self.begin(self.clusters.database(name))
+
+    def check_restore(self):
+        at, name = moment(), f"{self.name}-back-{next(RESTORES)}"
+        self.clusters.wait(self.name, lambda it: it.get("LatestRestorableTime", at) > at, "restorable", RESTORABLE_S)
+        self.clusters.api.restore_db_cluster_to_point_in_time(
+            DBClusterIdentifier=name, SourceDBClusterIdentifier=self.name, UseLatestRestorableTime=True
+        )
+        assert {number for (number,) in self.clusters.begin(name).ask("select n from sales")} == self.acknowledged
+        self.clusters.delete(name)
 
     def is_whole(self):
         assert all(row["health"] == "sound" for row in self.live_copies()), self.live_copies()
@@ -166,6 +202,25 @@ class Table(Subject):
         super().__init__(region, name)
         self.api = dynamodb(region)
         make_table(self.api, name)
+        set_recovery(self.api, name)
+        self.ARCHIVED = ("dynamodb",)
+
+    def check_restore(self):
+        at, name = moment(), f"{self.name}-back-{next(RESTORES)}"
+
+        def latest():
+            found = self.api.describe_continuous_backups(TableName=self.name)["ContinuousBackupsDescription"]
+            return found["PointInTimeRecoveryDescription"]["LatestRestorableDateTime"]
+
+        # The second round of its archiver has begun after any order for a new base.
+        for _ in range(2):
+            at = until(lambda at=at: latest() > at and latest(), RESTORABLE_S, "the log is archived")
+        self.api.restore_table_to_point_in_time(
+            SourceTableName=self.name, TargetTableName=name, UseLatestRestorableTime=True
+        )
+        wait_active(self.api, name, RESTORABLE_S)
+        assert set(map(int, ids(self.api, name, ConsistentRead=True))) == self.acknowledged
+        self.api.delete_table(TableName=name)
 
     def write(self, numbers):
         for number in sorted(numbers - self.acknowledged):
@@ -180,6 +235,7 @@ class Catalog(Subject):
     """Its numbers are tags of parameter groups."""
 
     FOLDER = "raft"
+    ARCHIVED = ("catalog",)
     TAGS_MAX = 50
 
     def __init__(self, region, name):
@@ -202,38 +258,68 @@ class Catalog(Subject):
         return {int(tag["Key"]) for tags in lists for tag in tags}
 
 
-class DurableCache(Subject):
+class Cache(Subject):
     ERRORS = (redis.RedisError, redis.exceptions.RedisClusterException, OSError)
     COPIES = 2
 
-    def __init__(self, region, name):
+    def __init__(self, region, name, **shape):
         super().__init__(region, name)
         self.caches = Caches(region)
-        shape = {"NumNodeGroups": 1, "ReplicasPerNodeGroup": 1, "ClusterMode": "enabled"}
-        self.group = self.caches.create_group(name, Engine="valkey", Durability="sync", **shape)
-        self.FOLDER = "caches/*/data/.."
+        self.group = self.caches.create_group(name, **shape)
 
     def folder_on(self, node):
-        return super().folder_on(node).resolve()
+        """Folders are named by an id that the API does not tell."""
+        (member,) = (row for row in members(self.region, self.name) if row["node"] == node)
+        host, port = member["address"].rsplit(":", 1)
+        markers = self.region.data(host).glob(f"regions/*/nodes/{node}/caches/*/member.json")
+        (folder,) = (marker.parent for marker in markers if f'"port":{port}'.encode() in marker.read_bytes())
+        return folder
 
     def write(self, numbers):
-        with follow_slots(self.group) as client:
+        with self.connect() as client:
             for number in sorted(numbers - self.acknowledged):
                 client.hset("sales", str(number), "x" * 300)
                 self.acknowledged.add(number)
 
     def read(self):
-        with follow_slots(self.group) as client:
+        with self.connect() as client:
             return set(map(int, client.hkeys("sales")))
 
     def events(self):
         return self.caches.events(self.name)
 
-    def scrub(self):
-        """A cache serves from memory."""
-
     def delete(self):
         self.caches.delete_group(self.name)
+
+
+class DurableCache(Cache):
+    def __init__(self, region, name):
+        shape = {"NumNodeGroups": 1, "ReplicasPerNodeGroup": 1, "ClusterMode": "enabled"}
+        super().__init__(region, name, Engine="valkey", Durability="sync", **shape)
+
+    def connect(self):
+        return follow_slots(self.group)
+
+
+class PlainCache(Cache):
+    """It promises only what is saved, so both members save after each batch."""
+
+    def __init__(self, region, name):
+        super().__init__(region, name, replicas=1)
+        folder = self.folder_on(self.node_of("leader"))
+        self.password = re.search(r'masterauth "(.*)"', (folder / "server.conf").read_text())[1]
+
+    def connect(self):
+        return connect(primary_of(self.group))
+
+    def write(self, numbers):
+        super().write(numbers)
+        for member in members(self.region, self.name):
+            host, port = (member["address"] or ":0").rsplit(":", 1)
+            with connect({"Address": host, "Port": int(port)}, username="quorate", password=self.password) as server:
+                if server.hlen("sales") < len(self.acknowledged):
+                    raise redis.BusyLoadingError(f"{member['id']} has not caught up")
+                server.save()
 
 
 SUBJECTS = {
@@ -248,4 +334,5 @@ SUBJECTS = {
     "table": Table,
     "catalog": Catalog,
     "cache": DurableCache,
+    "plain-cache": PlainCache,
 }

@@ -1,6 +1,7 @@
 """A region that `quorate host` makes on three hosts. Clients use a further gateway on a host of their own."""
 
 import contextlib
+import functools
 import os
 import re
 import shlex
@@ -82,6 +83,10 @@ class HostRegion(Gateway):
             # From a file, so that the host's process is the program and not a shell.
             (self.hosts.srv(address) / "invitation").write_text(invitation)
             self.hosts.start(address, f"{command} < invitation")
+
+    @functools.cached_property
+    def has_copy_tools(self):
+        return "scrub" in self.hosts.run(CLIENT, "quorate --help")
 
     def on(self, address, *args):
         return self.hosts.run(address, f"quorate {shlex.join(args)} {DATA}", WHOLE_S + 30)

@@ -3,6 +3,7 @@
 A fault has a beginning and an end, with others in between. What it claims no other one may touch meanwhile.
 """
 
+import re
 import shlex
 import signal
 from pathlib import Path
@@ -10,6 +11,7 @@ from pathlib import Path
 import botocore.exceptions
 
 from . import processes
+from .damage import HARMS, content, kinds_below, telling_offset
 from .host_region import HOSTS, WHOLE_S
 from .node_clocks import NodeClocks
 from .page import CLIENT, NODES
@@ -18,6 +20,7 @@ from .poll import Late, until
 STOPPED_S = 60
 # While two hosts are well, no replicated resource is without writes for longer.
 _SILENCE_MAX_S = 10
+_LOGS = re.compile(r"pg_wal/N|ib_logfileN|binlog\.N|relay\.N")
 _ENGINES = ("postgres", "mariadbd", "mysqld", "redis-server", "redis-sentinel", "memcached")
 
 
@@ -187,6 +190,22 @@ class OlderDiskAfterOutage(OlderDisk):
 
     def stopped(self):
         return sorted(HOSTS, key=lambda host: host != self.host)
+
+
+class LogDamaged(DiskLost):
+    """The host comes back from a power cut with damage in a log that one of its instances was writing."""
+
+    def begin(self):
+        draw, members = self.world.draw, self.world.region.data(self.host).glob("regions/*/nodes/*/members/*/data")
+        kinds = [kinds_below(folder) for folder in sorted(members)]
+        logs = [files[0] for found in kinds for kind, files in sorted(found.items()) if _LOGS.fullmatch(kind)]
+        earlier = {file: content(file) for file in logs}
+        self.world.load.wait_writes()
+        self.hosts.cut_power(self.host)
+        if logs := [file for file in logs if file.exists()]:
+            file = draw.choice(logs)
+            at = telling_offset(earlier[file], content(file), draw)
+            HARMS[draw.choice(["flipped", "zeroed", "short"])](file, at, earlier[file])
 
 
 class ArchiveSilent(Fault):
@@ -433,7 +452,7 @@ class Asked(Fault):
 
 
 # These destroy a copy, so they come alone, while all others are whole.
-LOSSES = (DiskLost, HostReplaced, OlderDisk, OlderDiskAfterOutage, ArchiveEmptied)
+LOSSES = (DiskLost, HostReplaced, OlderDisk, OlderDiskAfterOutage, LogDamaged, ArchiveEmptied)
 # While one of these lasts, two hosts are well.
 OF_ONE_HOST = (PowerCut, DiskFails, HostFrozen, Unplugged, LinkCut, LinkCutOneWay, PeerCertificatesExpired)
 KINDS = (

@@ -19,12 +19,12 @@ use quorate_region::EngineIssuer;
 use quorate_volume::SegmentHost;
 
 use crate::engines::{HostEngines, follow_engines};
-use crate::node::NodeContext;
+use crate::node_context::NodeContext;
 use crate::older_disk::needs_stamps;
 use crate::threads::Threads;
 
-/// Instances are large, so they are scrubbed less often than a node's own stores: by default every sixth day.
-const SCRUB_PERIODS_OF_INSTANCES: u32 = 6;
+/// Instances and caches are large, so they are scrubbed less often than a node's own stores: by default every sixth day.
+const SCRUB_PERIODS_OF_ENGINES: u32 = 6;
 
 /// The parts from which the agents of one node are built.
 pub(crate) struct AgentParts<'a> {
@@ -156,7 +156,7 @@ pub(crate) fn rds_agent(
         clusters: parts.folder.join("clusters"),
         standby_loss: config.standby_loss(),
         storage_gib_bytes: config.storage_gib_bytes,
-        scrub_every: Duration::from_millis(config.scrub_every_ms) * SCRUB_PERIODS_OF_INSTANCES,
+        scrub_every: Duration::from_millis(config.scrub_every_ms) * SCRUB_PERIODS_OF_ENGINES,
     };
     let logins = quorate_rds::agent::Logins::open(
         &engines.account,
@@ -220,6 +220,7 @@ pub(crate) fn cache_agent(
         endpoint_names: config.certificate_names(&own.info.id.zone().region()),
         folder: parts.folder.join("caches"),
         sentinels: own.info.voter,
+        scrub_every: Duration::from_millis(config.scrub_every_ms) * SCRUB_PERIODS_OF_ENGINES,
     };
     let host = quorate_elasticache::agent::AgentHost::new(
         agent,

@@ -106,9 +106,9 @@ enum Command {
     Logs(LogsArgs),
     /// Show each database's restorable times and its last trial restore, or what an archive holds
     Backups(BackupsArgs),
-    /// Show the copies of a resource, retired ones too; rebuild one, or go on from one
+    /// Show the copies of a resource, retired ones too; rebuild one, go on from one, or open a retired one
     Copies(CopiesArgs),
-    /// Verify the checksums of a resource's copies now, and have damaged ones rebuilt
+    /// Verify a resource's copies and backups now, and have damaged ones mended
     Scrub(ScrubArgs),
     /// Rebuild regions from their archive, with every resource at its latest restorable time
     Restore(RestoreArgs),

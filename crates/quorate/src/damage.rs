@@ -1,21 +1,17 @@
 //! Quarantines a node's corrupt stores, so that the other zones replicate them anew.
 //!
-//! Invariant: a corrupt store is renamed, never removed. The other replicas may be corrupt too.
+//! Invariant: a corrupt store is retired, as the other replicas may be corrupt too.
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
-use quorate_base::UnixMillis;
-use quorate_control::Lease;
+use quorate_disposal::{Disposal, Owner, RetiredCopies};
 use quorate_installation::region_setup::make_own_folder;
 use quorate_journal::{damage_in, note_damage, scrub};
 
-const SET_ASIDE: &str = ".damaged-";
-const POLL_EVERY: Duration = Duration::from_secs(3);
 /// Timeout of the scrub that looks for corruption after one of the node's logs has failed.
 const LAST_SCRUB_MAX: Duration = Duration::from_secs(120);
 
@@ -47,12 +43,16 @@ impl Store {
         }
     }
 
-    /// Lists this store's damaged copies that were set aside in a node's folder.
-    pub(crate) fn set_aside(self, node: &Path) -> std::io::Result<Vec<PathBuf>> {
-        let prefix = format!("{}{SET_ASIDE}", self.name());
-        let mut entries = std::fs::read_dir(node)?.collect::<Result<Vec<_>, _>>()?;
-        entries.retain(|entry| entry.file_name().to_string_lossy().starts_with(&prefix));
-        Ok(entries.iter().map(std::fs::DirEntry::path).collect())
+    pub(crate) fn owner(self) -> Owner {
+        Owner::Store(self.name().to_owned())
+    }
+
+    /// Whether a copy of this store is retired in a node's folder.
+    pub(crate) fn was_set_aside(self, node: &Path) -> std::io::Result<bool> {
+        Ok(RetiredCopies::of_node(node)
+            .list()?
+            .iter()
+            .any(|copy| copy.owner == self.owner()))
     }
 
     /// Opens this data store in a node's folder. A damaged store is moved aside, and an empty one is opened in its place.
@@ -96,20 +96,33 @@ impl Store {
         else {
             return Ok(false);
         };
-        let aside = node.join(format!("{}{SET_ASIDE}{}", self.name(), UnixMillis::now().0));
-        tracing::error!(why, to = %aside.display(), "a damaged copy is set aside, and refilled from the other zones");
-        std::fs::rename(node.join(self.name()), &aside)
-            .with_context(|| format!("cannot set a damaged copy aside: {why}"))?;
-        File::open(node)?.sync_all()?;
+        tracing::error!(
+            why,
+            store = self.name(),
+            "a damaged copy is set aside, and refilled from the other zones"
+        );
+        let replaced = Disposal::Replaced {
+            retired: RetiredCopies::of_node(node),
+            owner: self.owner(),
+            member: self.name().to_owned(),
+            why: why.clone(),
+        };
+        let retired = replaced.remove(&node.join(self.name()));
+        retired.with_context(|| format!("cannot set a damaged copy aside: {why}"))?;
         Ok(true)
     }
 
     /// Scrubs the store, and returns the first damaged database with its damage. Runs on a detached thread, so that shutdown does
     /// not wait.
     pub(crate) async fn scrub(self, node: &Path) -> Option<(PathBuf, String)> {
-        let (databases, (found, finding)) = (self.databases(node), tokio::sync::oneshot::channel());
+        let (databases, folder) = (self.databases(node), node.join(self.name()));
+        let verify = move |database: &Path| match scrub(database).map_err(std::io::Error::other)? {
+            None if self == Store::Segments => quorate_volume::store::scrub_log(&folder),
+            damage => Ok(damage),
+        };
+        let (found, finding) = tokio::sync::oneshot::channel();
         std::thread::spawn(move || {
-            found.send(databases.into_iter().find_map(|database| match scrub(&database) {
+            found.send(databases.into_iter().find_map(|database| match verify(&database) {
                 Ok(damage) => Some((database, damage?)),
                 Err(error) => {
                     tracing::warn!(%error, database = %database.display(), "a copy cannot be checked");
@@ -128,27 +141,4 @@ impl Store {
             Ok(None) | Err(_) => Ok(()),
         }
     }
-}
-
-/// Warns of damaged data stores that were moved aside in the node's folder, until the operator has removed them.
-pub(crate) async fn report_set_aside(node: PathBuf, lease: Lease) {
-    // Ignore listing errors: the node has just listed this folder, and a mere warning is no reason to stop.
-    let first = || {
-        Store::ALL
-            .iter()
-            .flat_map(|store| store.set_aside(&node))
-            .flatten()
-            .next()
-    };
-    while let Some(folder) = first() {
-        let folder = folder.display();
-        lease.warn(
-            "set aside",
-            Some(format!(
-                "A damaged copy was set aside. Remove {folder} once `quorate wait` returns."
-            )),
-        );
-        tokio::time::sleep(POLL_EVERY).await;
-    }
-    lease.warn("set aside", None);
 }

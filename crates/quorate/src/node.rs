@@ -1,6 +1,6 @@
 //! One node: a voter of the catalog (the first of its zone), controllers, agents, and its DynamoDB partitions.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,36 +9,28 @@ use anyhow::{Context, bail};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use quorate_archive::Archive;
 use quorate_base::UnixMillis;
-use quorate_cipher::Cipher;
-use quorate_consensus::{GroupConfig, Voter};
 use quorate_control::{
-    Catalog, HealthCheck, Lease, Links, NodeRecord, Remote, Replica, Txn, View, follow_directory,
-    has_twin, keep_time, serve_clocks, watch_deaths,
+    Catalog, HealthCheck, Lease, Links, NodeRecord, Replica, Txn, follow_directory, has_twin,
+    keep_time, serve_clocks, watch_deaths,
 };
-use quorate_dynamodb::host::{HeatLimits, HostConfig, PartitionHost};
+use quorate_dynamodb::host::PartitionHost;
 use quorate_installation::config::Config;
-use quorate_installation::data_key::{RootKeys, unlock_tables};
-use quorate_installation::reach::{keep_directory, voters};
 use quorate_metrics::Recorder;
-use quorate_rds::events::ResourceOwner;
 use quorate_rds::regions::Envoy;
-use quorate_recovery::{
-    CatalogArchiver, RegionKeys, encrypt_old_backups, landmark_of, scrub_archive,
-};
-use quorate_region::transport::{Caller, Router, RpcServer};
-use quorate_region::{Identity, NodeInfo, PeerRole};
+use quorate_recovery::{ArchiveScrub, CatalogArchiver, encrypt_old_backups};
+use quorate_region::NodeInfo;
+use quorate_region::transport::{Router, RpcServer};
 use quorate_views::doctor::serve_time;
 use quorate_views::metrics::report_disk;
 use quorate_volume::SegmentHost;
-use quorate_volume::store::Options;
 
 use crate::agents::{AgentParts, Agents, aurora_agent, cache_agent, rds_agent};
 use crate::archive_check::{open_archive, report_archive};
 use crate::controllers::spawn_controllers;
-use crate::damage::{self, Store};
+use crate::damage::Store;
 use crate::engines::HostEngines;
+use crate::node_context::NodeContext;
 use crate::old_data::encrypt_old_data;
 use crate::older_disk::check_disk;
 use crate::retired::RetiredUpkeep;
@@ -51,145 +43,6 @@ pub(crate) const GENERATION_KEY: &str = "generation";
 /// The delay between attempts to reach the catalog at startup.
 const RETRY: Duration = Duration::from_millis(100);
 
-/// This node's identity, address, encryption keys and RPC client.
-pub(crate) struct NodeContext {
-    pub(crate) identity: Identity,
-    pub(crate) info: NodeInfo,
-    voters: Vec<Voter>,
-    /// Encrypts the node's stores.
-    pub(crate) cipher: Cipher,
-    data_key: quorate_cipher::Key,
-    pub(crate) caller: Arc<Caller>,
-}
-
-impl NodeContext {
-    /// The AWS account and region that this node's resources belong to.
-    pub(crate) fn owner(&self, config: &Config) -> ResourceOwner {
-        ResourceOwner {
-            region: self.info.id.zone().region(),
-            account: config.account_id.clone(),
-        }
-    }
-
-    fn load(folder: &Path, config: &Config) -> anyhow::Result<NodeContext> {
-        let identity = Identity::load(&folder.join("identity"))
-            .context("a node needs its identity: join with a token from `quorate region token`")?;
-        let PeerRole::Node(id) = &identity.role else {
-            bail!("the identity in {} is a gateway's", folder.display());
-        };
-        let info = identity
-            .map
-            .node(id)
-            .context("the identity names a node that is in no map")?
-            .clone();
-        let data_key = RootKeys::of(config)?.data_key_of(folder)?;
-        let caller = Arc::new(Caller::new(&identity)?);
-        keep_directory(&caller, folder)?;
-        Ok(NodeContext {
-            cipher: Cipher::new(data_key.clone()),
-            data_key,
-            voters: voters(&identity.map),
-            identity,
-            info,
-            caller,
-        })
-    }
-
-    /// Opens the items and the log of the DynamoDB partitions on this node.
-    async fn open_dynamodb(
-        &self,
-        folder: &Path,
-        config: &Config,
-        catalog: &Catalog,
-        recorder: &Recorder,
-    ) -> anyhow::Result<Arc<PartitionHost>> {
-        let host = |folder| HostConfig {
-            cipher: self.cipher.clone(),
-            own: Voter {
-                node: self.info.id.clone(),
-                address: self.info.address,
-            },
-            folder,
-            split_bytes: config.dynamodb_split_bytes,
-            split_heat: HeatLimits {
-                reads: config.dynamodb_split_heat_reads,
-                writes: config.dynamodb_split_heat_writes,
-            },
-            eventual_delay: Duration::from_millis(config.dynamodb_eventual_delay_ms),
-            stream_retention: Duration::from_millis(config.dynamodb_stream_retention_ms),
-            recorder: recorder.clone(),
-            has_archive: config.archive.is_some(),
-        };
-        let open = async |folder: PathBuf| {
-            unlock_tables(&folder, &self.data_key)?;
-            Ok(PartitionHost::open(host(folder), catalog.clone(), self.caller.clone()).await?)
-        };
-        // Unlock the encrypted folder first: while it is locked, the file that marks it as damaged cannot be seen.
-        unlock_tables(&folder.join(Store::Tables.name()), &self.data_key)?;
-        Store::Tables.open(folder, open).await
-    }
-
-    /// Opens the segments of volumes on this node.
-    async fn open_segments(&self, folder: &Path) -> anyhow::Result<Arc<SegmentHost>> {
-        let open = async |folder: PathBuf| {
-            let id = self.info.id.clone();
-            let caller = self.caller.clone();
-            let options = Options {
-                cipher: self.cipher.clone(),
-                ..Options::default()
-            };
-            let opening = move || SegmentHost::open(&folder, id, caller, options);
-            Ok(tokio::task::spawn_blocking(opening).await??)
-        };
-        Store::Segments.open(folder, open).await
-    }
-
-    /// Opens the catalog's replica, if this node votes.
-    async fn open_replica(
-        &self,
-        folder: &Path,
-        config: &Config,
-    ) -> anyhow::Result<Option<Arc<Replica>>> {
-        if !self.info.voter {
-            return Ok(None);
-        }
-        let own = Voter {
-            node: self.info.id.clone(),
-            address: self.info.address,
-        };
-        let open = async |raft: PathBuf| {
-            let voters = self.voters.clone();
-            let caller = self.caller.clone();
-            let group = GroupConfig {
-                cipher: self.cipher.clone(),
-                had_log: !Store::Catalog.set_aside(folder)?.is_empty(),
-                ..GroupConfig::default()
-            };
-            Ok(Replica::open(&own, voters, &raft, &group, config.lease(), caller).await?)
-        };
-        Store::Catalog.open(folder, open).await.map(Some)
-    }
-
-    /// Gives the archive the region's keys, and has it refuse writes where it is not the region's.
-    fn bind_archive(&self, archive: Archive, view: &View) -> Archive {
-        let (region, catalog) = (self.identity.map.region.clone(), view.clone());
-        archive
-            .with_keys(RegionKeys(view.clone()))
-            .with_landmark(move || landmark_of(&region, &catalog))
-    }
-
-    /// The catalog client. It uses this node's replica, which it also exposes to other nodes, or else the voters.
-    fn catalog(&self, replica: Option<&Arc<Replica>>, router: &mut Router) -> Catalog {
-        match replica {
-            Some(replica) => {
-                replica.route(router);
-                replica.catalog()
-            }
-            None => Remote::follow(self.voters.clone(), self.caller.clone()).catalog(),
-        }
-    }
-}
-
 /// Runs the node whose identity lies in `folder`, until `stop`. `added` is the folder of the engines that were added here.
 pub(crate) async fn run(
     folder: PathBuf,
@@ -198,9 +51,13 @@ pub(crate) async fn run(
     stop: NodeStop,
 ) -> anyhow::Result<()> {
     let own = NodeContext::load(&folder, &config)?;
-    let server = RpcServer::bind(own.info.address, &own.identity)
-        .await?
-        .with_directory(own.caller.directory().clone());
+    let opened = open_archive(&config);
+    tokio::select! {
+        current = own.await_current_voter(&folder, opened.as_ref().ok()) => current?,
+        () = stop.engines.cancelled() => return Ok(()),
+    }
+    let server = RpcServer::bind(own.info.address, &own.identity).await?;
+    let server = server.with_directory(own.caller.directory().clone());
     let mut router = Router::default();
     let replica = own.open_replica(&folder, &config).await?;
     let catalog = own.catalog(replica.as_ref(), &mut router);
@@ -208,8 +65,7 @@ pub(crate) async fn run(
     let generation = own.identity.generation.to_be_bytes().to_vec();
     lease.observe(GENERATION_KEY, Some(generation));
     let buckets = config.bucket_server(&own.identity.map.region)?;
-    let opened = open_archive(&config)
-        .map(|archive| own.bind_archive(archive.with_buckets_at(buckets), catalog.view()));
+    let opened = opened.map(|it| own.bind_archive(it.with_buckets_at(buckets), catalog.view()));
     let archive = opened.as_ref().ok().cloned();
     let refuses = crate::confinement::refuses_encrypted(&folder, &config);
     let engines = HostEngines::of_node(&folder, &config, added)?;
@@ -231,14 +87,12 @@ pub(crate) async fn run(
     let aurora = aurora_agent(&folder, &config, &rds, &segments, &own, archive.clone());
     let caches = cache_agent(&parts)?;
     caches.route(&mut router);
-    let dynamodb = own
-        .open_dynamodb(&folder, &config, &catalog, parts.recorder)
-        .await?;
+    let dynamodb = own.open_dynamodb(&folder, &config, &catalog, parts.recorder);
+    let dynamodb = dynamodb.await?;
     dynamodb.route(&mut router);
     let agents = Agents::new(rds, aurora, caches, &parts, &mut router)?;
-    let has_time = CancellationToken::new();
+    let (has_time, is_alone) = (CancellationToken::new(), CancellationToken::new());
     let mut tasks = spawn_upkeep(&parts, replica.as_ref(), &has_time, &mut router);
-    let is_alone = CancellationToken::new();
     tasks.spawn(keep_session(&parts, &is_alone));
     let scrubs = StoreScrubs::route(&folder, &mut router);
 
@@ -347,10 +201,9 @@ fn spawn_upkeep(
         has_time.clone(),
     ));
     tasks.spawn(report_disk(folder.to_owned(), lease.clone()));
-    tasks.spawn(damage::report_set_aside(folder.to_owned(), lease.clone()));
     let retired = RetiredUpkeep {
         folder: folder.to_owned(),
-        node: own.info.id.clone(),
+        own: own.clone(),
         owner: own.owner(parts.config),
         catalog: catalog.clone(),
         lease: lease.clone(),
@@ -361,6 +214,7 @@ fn spawn_upkeep(
     }
     if let Some(archive) = parts.archive {
         let archiver = CatalogArchiver::new(
+            folder,
             &own.identity,
             catalog.clone(),
             replica.cloned(),
@@ -368,18 +222,20 @@ fn spawn_upkeep(
         );
         archiver.route(router);
         tasks.spawn(after(has_time, archiver.run(lease.clone())));
+        let scrub = ArchiveScrub {
+            archive: archive.clone(),
+            catalog: catalog.clone(),
+            region: own.identity.map.region.clone(),
+            account: parts.config.account_id.clone(),
+        };
+        scrub.route(router);
         if let Some(voter) = replica.cloned() {
             tasks.spawn(encrypt_old_backups(
                 archive.clone(),
                 voter.clone(),
                 lease.clone(),
             ));
-            tasks.spawn(scrub_archive(
-                archive.clone(),
-                voter,
-                lease.clone(),
-                parts.config.scrub_every_ms,
-            ));
+            tasks.spawn(scrub.run(voter, lease.clone(), parts.config.scrub_every_ms));
         }
     }
     tasks

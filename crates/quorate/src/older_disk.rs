@@ -9,9 +9,9 @@ use quorate_control::{Catalog, DiskStamper, Draft, Lease, View};
 use quorate_elasticache::model::Cache;
 use quorate_installation::config::Config;
 use quorate_rds::model::Instance;
-use quorate_rds::recovery::note_rollback;
+use quorate_rds::older_copies::note_rollback;
 
-use crate::node::NodeContext;
+use crate::node_context::NodeContext;
 
 const RETRY: Duration = Duration::from_millis(200);
 

@@ -16,13 +16,12 @@ use quorate_control::{Lease, Remote};
 use quorate_disposal::{RetiredCopies, RetiredCopy};
 use quorate_dynamodb::survey::Surveyor;
 use quorate_installation::config::Config;
-use quorate_installation::reach::voters;
 use quorate_journal::note_damage;
 use quorate_region::transport::{Requester, Router};
 use quorate_views::status::region_status;
 
 use crate::damage::Store;
-use crate::node::NodeContext;
+use crate::node_context::NodeContext;
 
 /// The RPC method. It takes a [`StoreOrder`], and returns [`NodeCopies`].
 pub(crate) const STORE_METHOD: &str = "node.stores";
@@ -55,7 +54,6 @@ pub(crate) struct StoreScrub {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct NodeCopies {
     pub(crate) scrubs: BTreeMap<Store, StoreScrub>,
-    pub(crate) set_aside: Vec<(Store, PathBuf)>,
     pub(crate) retired: Vec<RetiredCopy>,
 }
 
@@ -99,19 +97,9 @@ impl StoreScrubs {
                 self.record(store, UnixMillis::now(), Some((first, why)));
             }
         }
-        let mut set_aside = Vec::new();
-        for store in Store::ALL {
-            set_aside.extend(
-                store
-                    .set_aside(&self.folder)?
-                    .into_iter()
-                    .map(|it| (store, it)),
-            );
-        }
         let retired = RetiredCopies::of_node(&self.folder).list()?;
         Ok(NodeCopies {
             scrubs: self.last.borrow().clone(),
-            set_aside,
             retired,
         })
     }
@@ -177,8 +165,8 @@ impl StoreScrubs {
 }
 
 async fn await_turn(own: &NodeContext) {
-    let remote = Remote::follow(voters(&own.identity.map), own.caller.clone());
-    let surveyor = Surveyor::new(remote.catalog(), own.caller.clone());
+    let region = own.region();
+    let (remote, surveyor) = (region.remote.clone(), region.surveyor());
     let mut polls = 0;
     while polls < HEALTHY_POLLS_MIN {
         tokio::time::sleep(POLL_EVERY).await;

@@ -20,7 +20,7 @@ const ORDER: &[(&str, &str)] = &[
     ("kms", "access key names lock needs ciphertext controller api"),
     ("proxies", "site accounts routes host health metrics running region"),
     ("insights", "statement load query store region contributors copy sessions sampler findings api"),
-    ("rds", "offerings model events logs packs effective withheld parameters decide clusters monitored proxies blue_green global secrets regions controller agent recovery api"),
+    ("rds", "offerings model events logs packs effective withheld parameters decide clusters monitored proxies blue_green global secrets regions controller agent recovery older_copies api"),
     ("secrets", "schedule managed databases api controller"),
 ];
 

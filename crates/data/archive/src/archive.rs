@@ -172,6 +172,12 @@ impl Archive {
         &*self.inner.store
     }
 
+    /// The archive's folder, without links in its path; none for a bucket.
+    #[must_use]
+    pub fn local_path(&self) -> Option<&Path> {
+        self.folder().map(Folder::root)
+    }
+
     pub(crate) fn folder(&self) -> Option<&Folder> {
         self.inner.folder.as_ref()
     }

@@ -22,11 +22,10 @@ impl Archive {
     }
 
     /// Fails unless this is the right archive, for an operation `what` on the object `name`.
-    pub(crate) async fn check_landmark(
-        &self,
-        what: &str,
-        name: &ObjectName,
-    ) -> Result<(), ArchiveError> {
+    ///
+    /// # Errors
+    /// [`ArchiveError::Refused`], or why the archive could not be listed.
+    pub async fn check_landmark(&self, what: &str, name: &ObjectName) -> Result<(), ArchiveError> {
         let refused = |detail| ArchiveError::Refused {
             doing: self.doing(what, name),
             detail,

@@ -2,6 +2,8 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 const MAGIC_BYTES: u64 = 4;
@@ -17,17 +19,30 @@ const IN_USE: u8 = 1;
 /// If the file cannot be read.
 pub fn first_bad_event(path: &Path) -> io::Result<Option<u64>> {
     let file = File::open(path)?;
-    let bytes = file.metadata()?.len();
-    let mut file = BufReader::with_capacity(1 << 20, file);
-    file.seek_relative(MAGIC_BYTES as i64)?;
-    let mut at = MAGIC_BYTES;
+    let mut flags = [0];
+    file.read_at(&mut flags, MAGIC_BYTES + FLAGS_AT as u64)?;
+    if flags[0] & IN_USE == 0 {
+        return Ok(None);
+    }
+    first_bad_event_in(path, 0..file.metadata()?.len(), true)
+}
+
+/// Likewise in a range that begins with an event, of any file. Its end may be torn only if `may_be_torn`. Blocks.
+///
+/// # Errors
+/// If the file cannot be read.
+pub fn first_bad_event_in(
+    path: &Path,
+    range: Range<u64>,
+    may_be_torn: bool,
+) -> io::Result<Option<u64>> {
+    let (mut at, bytes) = (range.start.max(MAGIC_BYTES), range.end);
+    let mut file = BufReader::with_capacity(1 << 18, File::open(path)?);
+    file.seek_relative(at.cast_signed())?;
     while at + HEADER_BYTES as u64 <= bytes {
         let mut header = [0; HEADER_BYTES];
         file.read_exact(&mut header)?;
         if at == MAGIC_BYTES {
-            if header[FLAGS_AT] & IN_USE == 0 {
-                return Ok(None);
-            }
             // The first event's checksum was computed without the flag.
             header[FLAGS_AT] &= !IN_USE;
         }
@@ -37,10 +52,10 @@ pub fn first_bad_event(path: &Path) -> io::Result<Option<u64>> {
         let Some(body_bytes) = length.checked_sub(HEADER_BYTES as u64 + 4) else {
             // Some file systems leave zeros at the end of a file after a power cut.
             let later = file.bytes().find(|byte| !matches!(byte, Ok(0)));
-            return Ok(later.transpose()?.map(|_| at));
+            return Ok((later.transpose()?.is_some() || !may_be_torn).then_some(at));
         };
         if at + length > bytes {
-            return Ok(None);
+            return Ok((!may_be_torn).then_some(at));
         }
         let mut sum = crc32fast::Hasher::new();
         sum.update(&header);

@@ -10,6 +10,8 @@ use crate::log_scan::{big_endian, ends_with_checksum};
 use crate::pages::{PageCheck, PageFormat, files_below, is_zero};
 
 const PAGE_BYTES: usize = 16_384;
+/// Where each page has its own number. The checksum does not depend on the page's place.
+const NUMBER: Range<usize> = 4..8;
 /// Where a tablespace's first page has its number of pages.
 const SIZE: Range<usize> = 46..50;
 /// Where it has its flags.
@@ -46,11 +48,13 @@ impl PageFormat for InnodbPages {
             return None;
         }
         let is_system = file == Path::new("ibdata1");
+        // The system tablespace's further files go on with its numbers.
+        let is_numbered = is_system || !file.to_string_lossy().starts_with("ibdata");
         Some(Box::new(move |number, page| {
-            ends_with_checksum(page)
+            let is_summed = ends_with_checksum(page) || (flags != FULL_CRC32 && passes_crc32(page));
+            (is_summed && (!is_numbered || big_endian(&page[NUMBER]) == number))
                 || is_zero(page)
                 || (is_system && DOUBLEWRITE.contains(&number))
-                || (flags != FULL_CRC32 && passes_crc32(page))
         }))
     }
 
@@ -85,13 +89,14 @@ mod tests {
 
     fn first_page(flags: u32) -> Vec<u8> {
         let mut page = vec![7; PAGE_BYTES];
+        page[NUMBER].fill(0);
         page[FLAGS].copy_from_slice(&flags.to_be_bytes());
         page
     }
 
     fn assert_damage_is_found(mut page: Vec<u8>) {
         let is_intact = InnodbPages.check_of(Path::new("a/t.ibd"), &page).unwrap();
-        assert!(is_intact(0, &page));
+        assert!(is_intact(0, &page) && !is_intact(1, &page));
         page[9_000] ^= 1;
         assert!(!is_intact(0, &page));
     }

@@ -5,20 +5,26 @@
 
 mod append_only;
 mod binlog;
+mod checkpoint_extent;
 mod innodb_pages;
 mod log_scan;
 mod page_versions;
 mod pages;
 mod postgres_pages;
 mod redo;
+mod saved_keys;
 mod wal;
+mod wal_removals;
 
 pub use append_only::AppendOnlyExtent;
-pub use binlog::first_bad_event;
+pub use binlog::{first_bad_event, first_bad_event_in};
+pub use checkpoint_extent::{CheckpointExtent, ExtentCheck};
 pub use innodb_pages::InnodbPages;
 pub use log_scan::LogScan;
 pub use page_versions::{Checkpoint, FileVersions, logged_files};
 pub use pages::{BAD_PAGES_MAX, BadPage, PageFault, PageFormat, ScrubReport, Scrubber};
 pub use postgres_pages::PostgresPages;
 pub use redo::scan_redo;
+pub use saved_keys::{damage_in_save, has_checksum, saved_at};
 pub use wal::WalFiles;
+pub use wal_removals::RemovalSearch;

@@ -63,7 +63,7 @@ impl FileVersions {
         };
         let mut buffer = Vec::new();
         let buffer = aligned_chunk(&mut buffer);
-        if first_transaction(file).is_some() {
+        if is_status_file(file) {
             let read = opened.read_at(buffer, 0)?;
             found.statuses = buffer[..read].to_vec();
             return Ok(found);
@@ -125,23 +125,40 @@ impl FileVersions {
     /// The page of `pg_xact` with the first commit that this file lacks.
     fn first_lost_commit(&self, other: &FileVersions, checkpoint: Checkpoint) -> Option<usize> {
         let first = first_transaction(&self.file)?;
-        let is_committed = |file: &FileVersions, at: usize| {
-            file.statuses
-                .get(at / 4)
-                .is_some_and(|byte| byte >> (at % 4 * 2) & 3 == COMMITTED)
-        };
-        // The numbers wrap around.
-        let had_ended = |at: usize| {
-            checkpoint
-                .oldest_running
-                .wrapping_sub(first.wrapping_add(at as u32))
-                .cast_signed()
-                > 0
-        };
-        let lost = (0..other.statuses.len() * 4)
-            .find(|at| is_committed(other, *at) && !is_committed(self, *at) && had_ended(*at))?;
+        let mut commits = commits_before(&other.statuses, first, checkpoint.oldest_running);
+        let lost = commits.find(|at| !is_committed(&self.statuses, *at))?;
         Some(lost / 4 / PAGE_BYTES)
     }
+}
+
+fn is_committed(statuses: &[u8], at: usize) -> bool {
+    statuses
+        .get(at / 4)
+        .is_some_and(|byte| byte >> (at % 4 * 2) & 3 == COMMITTED)
+}
+
+/// The places of the commits before `oldest_running`, in a file that begins with the transaction `first`.
+fn commits_before(statuses: &[u8], first: u32, oldest_running: u32) -> impl Iterator<Item = usize> {
+    // The numbers wrap around.
+    let ended = usize::try_from(oldest_running.wrapping_sub(first).cast_signed()).unwrap_or(0);
+    (0..ended.min(statuses.len() * 4)).filter(|at| is_committed(statuses, *at))
+}
+
+pub(crate) fn is_status_file(file: &Path) -> bool {
+    first_transaction(file).is_some()
+}
+
+/// The number of commits before `oldest_running` in a file of `pg_xact`.
+pub(crate) fn commits_in(data: &Path, file: &Path, oldest_running: u32) -> io::Result<usize> {
+    let statuses = FileVersions::read(data, file)?.statuses;
+    let first = first_transaction(file).unwrap_or(oldest_running);
+    Ok(commits_before(&statuses, first, oldest_running).count())
+}
+
+/// The position in the WAL with which a page begins.
+pub(crate) fn position_of(page: &[u8]) -> u64 {
+    let (words, _) = page.as_chunks();
+    u64::from(u32::from_ne_bytes(words[0])) << 32 | u64::from(u32::from_ne_bytes(words[1]))
 }
 
 /// The number of the first transaction in a file of `pg_xact`; none for another file.
@@ -153,11 +170,9 @@ fn first_transaction(file: &Path) -> Option<u32> {
 }
 
 fn version_of(page: &[u8]) -> PageVersion {
-    let (words, _) = page.as_chunks();
-    let word = |at: usize| u32::from_ne_bytes(words[at]);
     PageVersion {
-        position: u64::from(word(0)) << 32 | u64::from(word(1)),
-        free_space: word(3),
+        position: position_of(page),
+        free_space: u32::from_ne_bytes(page.as_chunks().0[3]),
     }
 }
 

@@ -4,9 +4,10 @@
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
+use std::ops::Range;
 use std::path::PathBuf;
 
-use crate::LogScan;
+use crate::{LogScan, RemovalSearch};
 
 const PAGE_BYTES: u64 = 8_192;
 const SHORT_HEADER_BYTES: u64 = 24;
@@ -26,6 +27,7 @@ pub struct WalFiles<'a> {
     /// The bytes that were read last, and their position.
     chunk: Vec<u8>,
     chunk_at: Option<u64>,
+    search: Option<&'a mut RemovalSearch>,
 }
 
 struct Record {
@@ -43,7 +45,14 @@ impl<'a> WalFiles<'a> {
             segment_bytes,
             chunk: Vec::new(),
             chunk_at: None,
+            search: None,
         }
+    }
+
+    /// Has the scan hand the intact records to a search, if there is one.
+    #[must_use]
+    pub fn with_search(self, search: Option<&'a mut RemovalSearch>) -> WalFiles<'a> {
+        WalFiles { search, ..self }
     }
 
     /// Scans from the record at `start`. Blocks.
@@ -63,6 +72,42 @@ impl<'a> WalFiles<'a> {
             // At a page's boundary, PostgreSQL reports the position after the next header.
             end: end + u64::from(end.is_multiple_of(PAGE_BYTES)) * LONG_HEADER_BYTES,
         })
+    }
+
+    /// The position of the first bad record that begins in a range, or earlier in the range's first page. The range may begin inside
+    /// a record. Blocks.
+    ///
+    /// # Errors
+    /// If a file cannot be read.
+    pub fn first_bad_record(&mut self, range: Range<u64>) -> io::Result<Option<u64>> {
+        let mut at = range.start - range.start % PAGE_BYTES;
+        // Each page says how much is left of a record that began before it.
+        while at < range.end {
+            let header = if at.is_multiple_of(self.segment_bytes) {
+                LONG_HEADER_BYTES
+            } else {
+                SHORT_HEADER_BYTES
+            };
+            let Some(page) = self.page(at)? else {
+                return Ok((at + header < range.end).then_some(at));
+            };
+            if native(&page[2..4]) as u8 & CONTINUES == 0 {
+                break;
+            }
+            let taken = (header + native(&page[16..20])).next_multiple_of(8);
+            at += taken.min(PAGE_BYTES);
+            if taken < PAGE_BYTES {
+                break;
+            }
+        }
+        // PostgreSQL reports the end of a page as the position after the next header.
+        while at + u64::from(at.is_multiple_of(PAGE_BYTES)) * LONG_HEADER_BYTES < range.end {
+            match self.record(at)? {
+                Some(record) => at = record.end,
+                None => return Ok(Some(at)),
+            }
+        }
+        Ok(None)
     }
 
     /// Whether the rest of this segment, or the next one, has an intact record that was written after the one at `end`.
@@ -92,6 +137,7 @@ impl<'a> WalFiles<'a> {
         let segment_bytes = self.segment_bytes;
         let mut header = [0; RECORD_HEADER_BYTES];
         let (mut begins, mut length, mut read, mut sum) = (at, 0, 0, 0);
+        let (is_searched, mut kept) = (self.search.is_some(), Vec::new());
         while read == 0 || read < length {
             let start = at - at % PAGE_BYTES;
             let Some(page) = self.page(start)? else {
@@ -110,6 +156,7 @@ impl<'a> WalFiles<'a> {
             let rest = &page[(at - start) as usize..];
             if read == 0 {
                 (begins, length, sum) = (at, native(&rest[..4]) as usize, 0);
+                kept.clear();
                 if length < RECORD_HEADER_BYTES {
                     return Ok(None);
                 }
@@ -119,11 +166,17 @@ impl<'a> WalFiles<'a> {
             let (of_header, body) = part.split_at(unread_header.len().min(part.len()));
             unread_header[..of_header.len()].copy_from_slice(of_header);
             sum = crc32c::crc32c_append(sum, body);
+            if is_searched && RemovalSearch::is_relevant(header[17]) {
+                kept.extend_from_slice(body);
+            }
             read += part.len();
             at += part.len() as u64;
         }
         let (summed, stored) = header.split_at(CHECKSUM_AT);
         let is_intact = u64::from(crc32c::crc32c_append(sum, summed)) == native(stored);
+        if let Some(search) = self.search.as_mut().filter(|_| is_intact) {
+            search.take_record(header[17], header[16], &kept);
+        }
         let switches = header[16] & 0xF0 == SWITCH && header[17] == 0;
         Ok(is_intact.then(|| Record {
             at: begins,
@@ -184,6 +237,7 @@ mod tests {
                     let mut header = vec![0; if file.is_empty() { 40 } else { 24 }];
                     header[2..4].copy_from_slice(&u16::from(index > 0).to_ne_bytes());
                     header[8..16].copy_from_slice(&position(&file).to_ne_bytes());
+                    header[16..20].copy_from_slice(&((length - index) as u32).to_ne_bytes());
                     file.extend(header);
                 }
                 if index == 0 {
@@ -225,6 +279,26 @@ mod tests {
                 assert_eq!(scan(&file), (ends[record - 1], has_hole), "{record} {at}");
             }
         }
+    }
+
+    #[test]
+    fn a_range_is_verified_from_any_position() {
+        let (mut file, ends) = segment(&LENGTHS);
+        let first_bad = |file: &[u8], from| {
+            let folder = tempfile::tempdir().unwrap();
+            let path_of = |number: u64| folder.path().join(number.to_string());
+            std::fs::write(path_of(1), file).unwrap();
+            WalFiles::new(&path_of, SEGMENT_BYTES)
+                .first_bad_record(from..ends[4])
+                .unwrap()
+        };
+        let starts = [SEGMENT_BYTES, ends[0], ends[1] + 9_000, ends[2]];
+        assert_eq!(starts.map(|from| first_bad(&file, from)), [None; 4]);
+        file[(ends[3] - 8 - SEGMENT_BYTES) as usize] ^= 1;
+        assert_eq!(
+            starts.map(|from| first_bad(&file, from)),
+            [Some(ends[2]); 4]
+        );
     }
 
     #[test]

@@ -9,6 +9,7 @@ use std::path::Path;
 
 use mysql_async::Row;
 use quorate_engines::{BinlogPlace, EngineError, LogPart, Logged, blocking};
+use quorate_integrity::first_bad_event_in;
 
 use crate::admin::literal;
 use crate::binlog::{LogReader, log_files};
@@ -114,6 +115,11 @@ impl RunningMysql {
             if bytes >= bytes_max {
                 break;
             }
+        }
+        if let Some(damage) = first_damage(parts.clone(), &end.file).await? {
+            // The next chain begins with the start of the open file, and so does a crash recovery.
+            self.ask_log(DOING, "FLUSH BINARY LOGS").await?;
+            return Err(gap(&damage));
         }
         self.check_statements(&parts, after.transaction).await?;
         Ok(Logged {
@@ -223,6 +229,31 @@ fn number(flavour: Flavour, at: &str) -> u64 {
         Flavour::Mariadb => sequence(at).unwrap_or(0),
         Flavour::Mysql => transactions(at),
     }
+}
+
+/// Names the first event that lacks its checksum. A crash may have torn the end of any file but the open one.
+async fn first_damage(parts: Vec<LogPart>, open: &str) -> Result<Option<String>, EngineError> {
+    for part in parts {
+        let file = part
+            .path
+            .file_name()
+            .unwrap_or_default()
+            .display()
+            .to_string();
+        let may_be_torn = file != open;
+        let verify = move || match first_bad_event_in(
+            &part.path,
+            part.at..part.at + part.bytes,
+            may_be_torn,
+        ) {
+            Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(Some(part.at)),
+            verified => verified,
+        };
+        if let Some(at) = blocking(verify).await.map_err(EngineError::io(DOING))? {
+            return Ok(Some(format!("{file} is damaged at byte {at}")));
+        }
+    }
+    Ok(None)
 }
 
 fn gap(why: &str) -> EngineError {

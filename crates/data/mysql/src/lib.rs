@@ -86,7 +86,7 @@ pub use follow::{
     keep_applying, resume_receiving, stand_alone,
 };
 pub use install::{MysqlInstall, MysqlVersion, find_mysql};
-pub use log_end::{last_transaction, log_ends_before, scan_logs};
+pub use log_end::{last_transaction, log_ends_before, major_version_of, scan_logs};
 pub use log_mirror::{CompleteMirror, LogMirror, LogRange, LogSize};
 pub use log_numbers::number_log_apart;
 pub use log_retention::{is_log_read_by_users, keep_logs, purge_logs_beyond};

@@ -90,3 +90,27 @@ pub fn log_ends_before(data: &Path, place: &BinlogPlace) -> Result<bool, EngineE
     };
     compare().map_err(EngineError::io(DOING))
 }
+
+/// The major version of the server that last wrote a data folder, as `10.11`; none if the folder holds no database. Blocks.
+///
+/// # Errors
+/// If the binary log cannot be read.
+pub fn major_version_of(data: &Path) -> std::io::Result<Option<String>> {
+    // In a file's first event, after the magic number, the event's header and the number of the format.
+    const VERSION_AT: u64 = 4 + 19 + 2;
+    if !data.join("ibdata1").exists() {
+        return Ok(None);
+    }
+    let (last, mut version) = (
+        crate::binlog::log_files(data)?.pop().unwrap_or_default(),
+        [0; 50],
+    );
+    std::os::unix::fs::FileExt::read_exact_at(
+        &std::fs::File::open(data.join(last))?,
+        &mut version,
+        VERSION_AT,
+    )?;
+    Ok(Some(
+        Vec::from_iter(String::from_utf8_lossy(&version).split('.').take(2)).join("."),
+    ))
+}

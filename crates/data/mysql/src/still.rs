@@ -21,6 +21,7 @@ use crate::writes::{LOCK_WAIT_TIMEOUT, WAIT};
 
 /// Timeout for a server to pause: its threads first finish their system calls.
 const STAND_MAX: Duration = Duration::from_secs(10);
+const MERGE_LACKS_TABLE: u16 = 1168;
 const POLL_EVERY: Duration = Duration::from_millis(1);
 
 /// An RAII guard that keeps a server's process paused until it is dropped.
@@ -110,7 +111,10 @@ impl RunningMysql {
                 // Copy without locking the non-transactional tables, since a client may hold its own lock for hours. InnoDB's
                 // tables are consistent in the copy anyway.
                 Err(error)
-                    if matches!(error.mysql_code(), Some(LOCK_WAIT_TIMEOUT | NO_SUCH_TABLE)) =>
+                    if matches!(
+                        error.mysql_code(),
+                        Some(LOCK_WAIT_TIMEOUT | NO_SUCH_TABLE | MERGE_LACKS_TABLE)
+                    ) =>
                 {
                     tracing::warn!(%error, "tables without transactions are copied while they may change");
                     return Ok(self.session());

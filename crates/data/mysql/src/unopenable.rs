@@ -1,5 +1,6 @@
 //! Finds the tables whose files the server cannot open: missing ones, and those with a damaged definition or header.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use quorate_integrity::{BAD_PAGES_MAX, BadPage, PageFault};
 
 use crate::admin::identifier;
 use crate::checksums::{SESSION, column};
+use crate::flavour::Flavour;
 use crate::running::RunningMysql;
 
 const DOING: &str = "open the tables";
@@ -15,6 +17,9 @@ const SLOW_MAX: Duration = Duration::from_secs(600);
 /// With only these columns, the server opens no table for the list.
 const TABLES: &str = "SELECT table_schema, table_name FROM information_schema.tables \
     WHERE table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')";
+const INNODB_TABLES: &str = "SELECT name FROM information_schema.innodb_sys_tables";
+/// A statement changes InnoDB's table and its definition one after the other.
+const RENAME_WAIT: Duration = Duration::from_secs(3);
 const VIEWS: &str = "SELECT table_schema, table_name FROM information_schema.views";
 /// The server's errors for a file that is not found, a bad definition, a missing tablespace, a corrupt table, and a table that is
 /// missing in its storage engine. A tablespace that a user has discarded has another.
@@ -55,8 +60,51 @@ impl RunningMysql {
                 _ => {}
             }
         }
+        if self.flavour() == Flavour::Mariadb {
+            bad.extend(self.lost_definitions(only).await?);
+        }
         Ok(bad)
     }
+
+    /// The missing definitions of tables that InnoDB has. MariaDB lists its tables by these files, and so forgets such a table.
+    async fn lost_definitions(
+        &self,
+        only: Option<&[PathBuf]>,
+    ) -> Result<Vec<BadPage>, EngineError> {
+        let missing = async || {
+            let rows = self
+                .session()
+                .ask_within(SLOW_MAX, DOING, INNODB_TABLES)
+                .await?;
+            let files = rows.iter().filter_map(|row| definition_of(&column(row, 0)));
+            let files = files.filter(|file| only.is_none_or(|only| only.contains(file)));
+            Ok::<_, EngineError>(BTreeSet::from_iter(
+                files.filter(|file| !self.paths().data().join(file).exists()),
+            ))
+        };
+        let mut lost = missing().await?;
+        if !lost.is_empty() {
+            tokio::time::sleep(RENAME_WAIT).await;
+            lost = &lost & &missing().await?;
+        }
+        let bad = |file| BadPage {
+            file,
+            page: 0,
+            fault: PageFault::Lost,
+        };
+        Ok(lost.into_iter().take(BAD_PAGES_MAX).map(bad).collect())
+    }
+}
+
+/// The file that defines one of InnoDB's tables; none for its own tables, and for those of a statement that is under way.
+fn definition_of(name: &str) -> Option<PathBuf> {
+    let (database, table) = name.split_once('/')?;
+    // The name of a partition goes on after a `#`, which users' names have encoded.
+    let table = table
+        .split('#')
+        .next()
+        .filter(|it| !it.is_empty() && !it.starts_with("FTS_"))?;
+    Some(PathBuf::from(format!("{database}/{table}.frm")))
 }
 
 fn is_damage(error: &EngineError) -> bool {

@@ -7,7 +7,10 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use quorate_engines::{EngineError, LogPart, Logged, TimelineId, WalPlace, WalPosition, millis};
+use quorate_engines::{
+    EngineError, LogPart, Logged, TimelineId, WalPlace, WalPosition, blocking, millis,
+};
+use quorate_integrity::WalFiles;
 
 use crate::probe::{ask, get};
 use crate::running::RunningPostgres;
@@ -73,7 +76,7 @@ impl RunningPostgres {
     /// The WAL's byte ranges from `after` towards the flushed position `end`, about `bytes_max` in all.
     ///
     /// # Errors
-    /// [`EngineError::Unexpected`] when `after` is not in the server's timeline history.
+    /// [`EngineError::Unexpected`] when `after` is not in the server's timeline history; [`EngineError::LogGap`] if a record is bad.
     pub async fn logged(
         &self,
         after: WalPlace,
@@ -88,14 +91,29 @@ impl RunningPostgres {
         let history = read_history(&folder, end.timeline)?;
         let ancestry = Ancestry::parse(&history, end.timeline);
         let parts = ancestry
-            .and_then(|ancestry| ancestry.parts(segment_bytes, after, end.position, bytes_max));
-        let (segments, end) = parts.ok_or_else(|| EngineError::Unexpected {
+            .and_then(|it| Some((it.parts(segment_bytes, after, end.position, bytes_max)?, it)));
+        let ((segments, end), ancestry) = parts.ok_or_else(|| EngineError::Unexpected {
             doing: doing.to_owned(),
             answer: format!(
                 "timeline {} does not descend from {}",
                 end.timeline, after.timeline
             ),
         })?;
+        let bytes: u64 = segments.iter().map(|it| it.bytes).sum();
+        let (files, range) = (folder.clone(), end.position.0 - bytes..end.position.0);
+        let verify = move || {
+            let path_of = |number| files.join(ancestry.segment_file(number, segment_bytes));
+            WalFiles::new(&path_of, segment_bytes).first_bad_record(range)
+        };
+        if bytes > 0
+            && let Some(at) = blocking(verify)
+                .await
+                .map_err(EngineError::io("verify the log"))?
+        {
+            return Err(EngineError::LogGap {
+                why: format!("the WAL is damaged or missing at {}", WalPosition(at)),
+            });
+        }
         let part = |name: String, at, bytes| LogPart {
             path: folder.join(&name),
             name,

@@ -2,7 +2,7 @@
 
 use quorate_engines::{EngineError, WalPosition};
 
-use crate::probe::{ask, position};
+use crate::probe::{ask, get, position};
 use crate::running::RunningPostgres;
 
 const PAGE_BYTES: u64 = 8_192;
@@ -25,6 +25,37 @@ impl RunningPostgres {
         const QUERY: &str = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text";
         let rows = ask(&*self.admin().await?, "ask what is applied", QUERY, &[]).await?;
         position(&rows[0], 0)
+    }
+
+    /// Where the last checkpoint's recovery would begin, and whether all transactions from before it are ended or prepared here.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`].
+    pub async fn last_checkpoint(&self) -> Result<(Option<WalPosition>, bool), EngineError> {
+        // A follower replays in order, and so has no file operations under way from before its checkpoint.
+        const QUERY: &str = "SELECT redo_lsn::text, pg_is_in_recovery() OR NOT EXISTS (SELECT FROM pg_stat_get_activity(NULL)
+            WHERE age(backend_xid) > age(split_part(next_xid, ':', 2)::xid)) FROM pg_control_checkpoint()";
+        let rows = ask(
+            &*self.admin().await?,
+            "ask for the last checkpoint",
+            QUERY,
+            &[],
+        )
+        .await?;
+        Ok((position(&rows[0], 0)?, get(&rows[0], 1)?))
+    }
+
+    /// How often clients and base backups have met a bad page.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`].
+    pub async fn checksum_failures(&self) -> Result<i64, EngineError> {
+        const QUERY: &str =
+            "SELECT coalesce(sum(checksum_failures), 0)::bigint FROM pg_stat_database";
+        get(
+            &ask(&*self.admin().await?, "count bad pages", QUERY, &[]).await?[0],
+            0,
+        )
     }
 
     /// Asks how far the WAL is flushed.

@@ -1,10 +1,11 @@
 //! The end of the WAL in a data folder, read without a server.
 
+use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use quorate_engines::{EngineError, TimelineId, WalPlace, WalPosition};
-use quorate_integrity::{LogScan, WalFiles};
+use quorate_integrity::{LogScan, RemovalSearch, WalFiles};
 
 use crate::archiving::{LOG_FOLDER, read_history};
 use crate::controldata::ControlData;
@@ -38,6 +39,33 @@ pub fn scan_wal(
     control: &ControlData,
     start: WalPosition,
 ) -> Result<Option<LogScan>, EngineError> {
+    scan_and_search(data, control, start, None)
+}
+
+/// Those of these files that the WAL since the last checkpoint drops or truncates; all of them if that cannot be told. Blocks.
+///
+/// # Errors
+/// [`EngineError::Io`].
+pub fn removed_by_wal(
+    data: &Path,
+    control: &ControlData,
+    files: &[PathBuf],
+) -> Result<BTreeSet<PathBuf>, EngineError> {
+    let mut search = RemovalSearch::of(files);
+    Ok(
+        match scan_and_search(data, control, control.redo, Some(&mut search))? {
+            Some(_) => search.removed,
+            None => files.iter().cloned().collect(),
+        },
+    )
+}
+
+fn scan_and_search(
+    data: &Path,
+    control: &ControlData,
+    start: WalPosition,
+    mut search: Option<&mut RemovalSearch>,
+) -> Result<Option<LogScan>, EngineError> {
     if data.join("backup_label").exists() {
         return Ok(None);
     }
@@ -47,7 +75,9 @@ pub fn scan_wal(
     let mut next = newest_ancestry(&folder, control)?;
     while let Some(ancestry) = next.filter(|it| it.timeline() >= control.timeline) {
         let path_of = |number| folder.join(ancestry.segment_file(number, control.segment_bytes));
-        let scan = WalFiles::new(&path_of, control.segment_bytes).scan(start.0);
+        let scan = WalFiles::new(&path_of, control.segment_bytes)
+            .with_search(search.as_deref_mut())
+            .scan(start.0);
         let scan = scan.map_err(EngineError::io(format!("read {}", folder.display())))?;
         best = best.filter(|best| best.end >= scan.end).or(Some(scan));
         next = ancestry.parent().map(|(parent, _)| parent);

@@ -44,6 +44,7 @@ const FILES: &[(&str, &str)] = &files![
     "pages/backups.js",
     "pages/change.js",
     "pages/connect.js",
+    "pages/copies.js",
     "pages/hot-keys.js",
     "pages/insights.js",
     "pages/items.js",

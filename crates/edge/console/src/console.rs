@@ -27,7 +27,7 @@ use crate::board::Board;
 use crate::history::RecentMetrics;
 use crate::refusal::Refusal;
 use crate::sessions::Sessions;
-use crate::site::{Action, Site};
+use crate::site::{Action, CopiesRequest, CopyTool, Site};
 
 const PREFIX: &str = "/console/";
 /// The header that carries the session token. A cookie would go to every port of the host, and with other pages' requests.
@@ -255,6 +255,7 @@ impl Console {
                 let acted = tokio::spawn(acting).await.expect("actions do not panic");
                 acted.map(|()| ok(&())).map_err(Refusal::Failed)
             }
+            "copies" => self.use_copy_tool(visit, read(body)?).await,
             "logs" => {
                 self.permit(visit, "ReadLogs", Effect::Read, "").await?;
                 let logs = site.logs(&read::<String>(body)?).await;
@@ -274,6 +275,27 @@ impl Console {
             }
             _ => Err(Refusal::NotFound),
         }
+    }
+
+    async fn use_copy_tool(
+        &self,
+        visit: &Visit,
+        request: CopiesRequest,
+    ) -> Result<Response<Bytes>, Refusal> {
+        match request.tool {
+            CopyTool::List => self.permit(visit, VIEW, Effect::Read, "").await?,
+            _ => {
+                self.permit(
+                    visit,
+                    "ManageCopies",
+                    Effect::Change,
+                    &format!("{request:?}"),
+                )
+                .await?
+            }
+        }
+        let answer = self.0.config.site.copies(request).await;
+        Ok(ok(&answer.map_err(Refusal::Failed)?))
     }
 
     /// Calls an AWS API for the page, and returns the service's response unchanged, including errors.

@@ -25,6 +25,9 @@ pub trait Site: Send + Sync {
         id: &'a str,
     ) -> Boxed<'a, Result<serde_json::Value, String>>;
 
+    /// Runs one of the tools of `quorate copies` and `quorate scrub`, and returns its rows or sentences.
+    fn copies(&self, request: CopiesRequest) -> Boxed<'_, Result<serde_json::Value, String>>;
+
     /// The text of the `/metrics` page. Metrics that are costly to collect may be missing unless `is_interested` is set.
     fn metrics(&self, is_interested: bool) -> String;
 }
@@ -63,6 +66,34 @@ pub enum Action {
         /// The fault to inject, as on the command line: `kill-zone`.
         fault: String,
     },
+}
+
+/// A request about the copies of one resource.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CopiesRequest {
+    /// The resource's region.
+    pub region: RegionName,
+    /// `KIND/NAME`, as on the command line.
+    pub resource: String,
+    /// The tool to run.
+    pub tool: CopyTool,
+}
+
+/// A tool for the copies of a resource.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CopyTool {
+    /// Lists them.
+    List,
+    /// Verifies them.
+    Scrub,
+    /// Replaces this node's copy.
+    Rebuild(NodeId),
+    /// Says what would be lost if this node's copy led, and with `true` makes it lead.
+    ContinueFrom(NodeId, bool),
+    /// Stores the retired copy with this number as a snapshot of this name.
+    Snapshot(u64, String),
 }
 
 /// An operation on nodes and their engines.

@@ -522,4 +522,18 @@ export const KOREAN = {
   "Queries need the permission quorate:RunQuery, or Aurora's Data API.":
     "쿼리에는 quorate:RunQuery 권한이나 Aurora의 Data API가 필요합니다.",
   "Or a user": "또는 사용자",
+  "This node restarts, and the other zones refill all its copies of this kind.":
+    "이 노드는 재시작되고, 다른 영역이 이 종류의 사본을 모두 다시 채웁니다.",
+  "This copy is retired for a day, and a fresh one is made from the primary.":
+    "이 사본은 하루 동안 보관되고, 프라이머리에서 새 사본을 만듭니다.",
+  "Rebuild": "다시 만들기",
+  "Go on from this copy": "이 사본에서 계속",
+  "Open": "열기",
+  "This stores the copy as a snapshot, and restores that to a new resource.":
+    "사본을 스냅샷으로 저장한 뒤 새 리소스로 복원합니다.",
+  "A copy that was retired for damage still has it.": "손상 때문에 폐기된 사본에는 그 손상이 그대로 남아 있습니다.",
+  "Scrub": "스크럽",
+  "All copies and backups are read. This may take long.": "모든 사본과 백업을 읽습니다. 오래 걸릴 수 있습니다.",
+  "Position": "위치",
+  "Last scrub": "마지막 스크럽",
 };

@@ -7,6 +7,7 @@
 //! - A node deletes nothing from the archive, and archives no table's log, until it has verified that the newest catalog backup is
 //!   this region's.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -16,9 +17,7 @@ use tokio::sync::Mutex;
 
 use quorate_archive::{Archive, ObjectName, Owner};
 use quorate_base::{NodeId, RegionName, Revision};
-use quorate_control::{
-    AwaitedNodes, Catalog, CatalogError, Draft, Lease, NodeRecord, Replica, Stored, Txn, key_of,
-};
+use quorate_control::{Catalog, CatalogError, Draft, Lease, NodeRecord, Replica, Stored, Txn};
 use quorate_installation::reach::GatewayRegion;
 use quorate_region::Identity;
 use quorate_region::transport::Router;
@@ -26,14 +25,19 @@ use quorate_region::transport::Router;
 use crate::audit;
 use crate::copy::{CatalogCopy, folder_of, name_of};
 use crate::history::ArchiveHistory;
+use crate::mount::{missing_mount, note_mount};
+use crate::progress::keep_progress;
 use crate::services::lasting;
 
 const FLUSH: &str = "recovery.flush";
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 const COPY_EVERY: Duration = Duration::from_secs(2);
+/// While a voter is down, the catalog is copied this often without a change. A voter that returns learns by that how far the others
+/// have gone on.
+const DEGRADED_COPY_EVERY: Duration = Duration::from_secs(5);
 /// The polling interval until this node has confirmed that the archive's newest catalog backup is this region's own. Table backups
 /// wait for that.
-const CHECK_EVERY: Duration = Duration::from_millis(500);
+pub(crate) const CHECK_EVERY: Duration = Duration::from_millis(500);
 /// How long the catalog's backup must keep failing before it is reported, so that an election causes no warning.
 const FAILING_MAX: Duration = Duration::from_secs(10);
 /// The number of catalog backups kept. A restore falls back on an older one if the newest is damaged.
@@ -48,6 +52,8 @@ const LACKS_HISTORY: &str = "archive/lacks-history";
 
 /// Keeps a region's catalog backed up.
 pub struct CatalogArchiver {
+    node: PathBuf,
+    voters: Vec<NodeId>,
     region: RegionName,
     first: ArchiveHistory,
     catalog: Catalog,
@@ -62,6 +68,7 @@ struct State {
     confirmed: Option<u32>,
     /// The catalog's content as this process last backed it up to the archive.
     stored: Draft,
+    stored_at: Option<Instant>,
     checked_at: Option<Instant>,
     /// Whether the archive was empty, or older than the catalog, at the last check.
     lacks_history: bool,
@@ -87,6 +94,7 @@ impl CatalogArchiver {
     /// Creates the catalog's archiver. It blocks deletions from `archive` until `run` has confirmed that the archive's newest
     /// catalog backup is this region's own.
     pub fn new(
+        node: &Path,
         identity: &Identity,
         catalog: Catalog,
         voter: Option<Arc<Replica>>,
@@ -97,6 +105,8 @@ impl CatalogArchiver {
             owns: Err(String::from("the node has just started")),
         });
         Arc::new(CatalogArchiver {
+            node: node.to_owned(),
+            voters: identity.map.voters().map(|it| it.id.clone()).collect(),
             region: identity.map.region.clone(),
             first: ArchiveHistory::first(identity.root_pem()),
             catalog,
@@ -117,7 +127,12 @@ impl CatalogArchiver {
 
     /// Backs up the catalog until the future is dropped. Warnings for the operator go into the node's session.
     pub async fn run(self: Arc<Self>, lease: Lease) {
-        tokio::join!(self.copy_regularly(&lease), self.audit_regularly(&lease));
+        let progress = keep_progress(self.node.clone(), &self.region, self.catalog.view());
+        tokio::join!(
+            self.copy_regularly(&lease),
+            self.audit_regularly(&lease),
+            progress
+        );
     }
 
     async fn audit_regularly(&self, lease: &Lease) {
@@ -216,6 +231,40 @@ impl CatalogArchiver {
             .is_some_and(|voter| voter.sessions().is_ok())
     }
 
+    fn is_copy_due(&self, state: &State) -> bool {
+        let Some(sessions) = self.voter.as_ref().and_then(|voter| voter.sessions().ok()) else {
+            return false;
+        };
+        let is_degraded = sessions
+            .sessions
+            .iter()
+            .any(|it| !it.alive && self.voters.contains(&it.node));
+        (is_degraded
+            && state
+                .stored_at
+                .is_none_or(|at| at.elapsed() >= DEGRADED_COPY_EVERY))
+            || !lasting(Draft::of(self.catalog.view()))
+                .changes_since(&state.stored)
+                .is_empty()
+    }
+
+    /// Fails if the archive lacks the region's backups because it is not mounted, and else notes where it is.
+    fn check_mount(&self, state: &mut State, has_copies: bool) -> anyhow::Result<()> {
+        let Some(path) = self.archive.local_path() else {
+            return Ok(());
+        };
+        if has_copies {
+            if let Err(error) = note_mount(&self.node, path) {
+                tracing::warn!(%error, "the archive's mount point is not noted");
+            }
+        } else if let Some(why) = missing_mount(&self.node, path)? {
+            // The other nodes must not count this one among those that have found the archive empty.
+            (state.confirmed, state.lacks_history) = (None, false);
+            bail!(why);
+        }
+        Ok(())
+    }
+
     /// The catalog record that tracks the region's catalog backups, from this node's local view; the initial one if there is none.
     fn seen(&self) -> Result<ArchiveHistory, CatalogError> {
         let stored = self.catalog.view().read(ArchiveHistory::ID)?;
@@ -240,10 +289,7 @@ impl CatalogArchiver {
 
     async fn check_and_copy(&self, state: &mut State) -> anyhow::Result<()> {
         let seen = self.seen()?;
-        let is_due = self.leads()
-            && !lasting(Draft::of(self.catalog.view()))
-                .changes_since(&state.stored)
-                .is_empty();
+        let is_due = self.is_copy_due(state);
         let is_recent = state
             .checked_at
             .is_some_and(|at| at.elapsed() < RECHECK_EVERY);
@@ -262,6 +308,7 @@ impl CatalogArchiver {
             .await?;
         let history = stored.as_ref().map_or(&self.first, |stored| &stored.record);
         ensure!(history.id == seen.id, "the history has changed meanwhile");
+        self.check_mount(state, !copies.is_empty())?;
         state.checked_at = Some(Instant::now());
         state.has_lost_copies |= copies.len() < state.listed.min(COPIES_KEPT - 1);
         state.listed = copies.len();
@@ -302,6 +349,7 @@ impl CatalogArchiver {
             owns: Ok(history.owns.clone()),
         });
         state.stored = self.store(stored, copies.last()).await?;
+        state.stored_at = Some(Instant::now());
         for old in copies.iter().rev().skip(COPIES_KEPT - 1) {
             if let Err(error) = self.archive.remove(old).await {
                 tracing::debug!(%error, "an old copy of the catalog stays");
@@ -382,39 +430,6 @@ pub async fn flush(region: &GatewayRegion) {
     }
 }
 
-/// Waits until all nodes of a restored region have registered in the catalog, then unblocks the controllers. Returns at once if
-/// no node is awaited.
-pub async fn await_nodes(catalog: Catalog) {
-    let has_started = |node: &str| {
-        let keys = [
-            key_of::<NodeRecord>(node),
-            key_of::<quorate_rds::model::Host>(node),
-            key_of::<quorate_elasticache::model::Host>(node),
-            key_of::<quorate_dynamodb::model::NodeHome>(node),
-        ];
-        keys.iter().all(|key| catalog.view().entry(key).is_some())
-    };
-    loop {
-        let step = match catalog.read::<AwaitedNodes>(AwaitedNodes::ID).await {
-            Ok(None) => return,
-            Ok(Some(awaited))
-                if awaited
-                    .record
-                    .0
-                    .iter()
-                    .all(|node| has_started(node.as_str())) =>
-            {
-                catalog.commit(Txn::new().remove(&awaited)).await.map(drop)
-            }
-            waiting => waiting.map(drop),
-        };
-        if let Err(error) = step {
-            tracing::debug!(%error, "the catalog is asked again");
-        }
-        tokio::time::sleep(CHECK_EVERY).await;
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -422,6 +437,8 @@ mod tests {
 
     fn archiver(archive: &Archive, first: ArchiveHistory) -> CatalogArchiver {
         CatalogArchiver {
+            node: archive.local_path().unwrap().to_owned(),
+            voters: Vec::new(),
             region: "us-east-1".parse().unwrap(),
             first,
             catalog: Catalog::in_memory(),

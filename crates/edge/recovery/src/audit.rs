@@ -37,6 +37,9 @@ struct SetAside {
     json: String,
     sample: Vec<String>,
     manifest: Option<String>,
+    /// An object that has failed its checksum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    damaged: Option<String>,
 }
 
 impl Record for MissingBackup {
@@ -85,40 +88,52 @@ pub(crate) async fn set_aside(
 ) -> Result<(), CatalogError> {
     let now = UnixMillis::now();
     change(catalog, |draft| {
-        for Listed {
-            kind,
-            backup,
-            service,
-        } in listed(draft)?
-        {
-            let objects = &backup.objects;
-            if !objects
+        for listed in listed(draft)? {
+            let objects = &listed.backup.objects;
+            if objects
                 .names
                 .iter()
                 .chain(&objects.manifest)
                 .any(|name| missing.contains(name))
             {
-                continue;
+                withdraw(draft, &listed, missing, None, now)?;
             }
-            let set_aside = service.lose(draft, &backup, missing, now)?.and_then(|key| {
-                Some(SetAside {
-                    json: draft.take(&key)?,
-                    key,
-                    sample: sample(objects).into_iter().cloned().collect(),
-                    manifest: objects.manifest.clone(),
-                })
-            });
-            let record = MissingBackup {
-                kind: kind.to_owned(),
-                resource: backup.resource,
-                since: now,
-                set_aside,
-            };
-            draft.put(&format!("{kind}/{}/{}", backup.id, now.0), &record);
         }
         Ok(())
     })
     .await
+}
+
+/// Withdraws one backup, because objects of it are missing or one is damaged.
+pub(crate) fn withdraw(
+    draft: &mut Draft,
+    listed: &Listed,
+    missing: &BTreeSet<String>,
+    damaged: Option<&str>,
+    now: UnixMillis,
+) -> Result<(), CatalogError> {
+    let Listed {
+        kind,
+        backup,
+        service,
+    } = listed;
+    let set_aside = service.lose(draft, backup, missing, now)?.and_then(|key| {
+        Some(SetAside {
+            json: draft.take(&key)?,
+            key,
+            sample: sample(&backup.objects).into_iter().cloned().collect(),
+            manifest: backup.objects.manifest.clone(),
+            damaged: damaged.map(str::to_owned),
+        })
+    });
+    let record = MissingBackup {
+        kind: (*kind).to_owned(),
+        resource: backup.resource.clone(),
+        since: now,
+        set_aside,
+    };
+    draft.put(&format!("{kind}/{}/{}", backup.id, now.0), &record);
+    Ok(())
 }
 
 /// Reinstates the hidden backups whose missing archive objects have returned. Drops the records of those that have been missing for
@@ -142,6 +157,9 @@ pub(crate) async fn put_back(archive: &Archive, catalog: &Catalog) -> Result<(),
 impl MissingBackup {
     async fn returned(&self, archive: &Archive) -> Option<&SetAside> {
         let aside = self.set_aside.as_ref()?;
+        if let Some(name) = &aside.damaged {
+            archive.verify(&name.parse().ok()?).await.ok()?;
+        }
         let service = SERVICES
             .into_iter()
             .find(|service| service.kind() == self.kind)?;
@@ -156,7 +174,7 @@ impl MissingBackup {
     }
 }
 
-async fn change(
+pub(crate) async fn change(
     catalog: &Catalog,
     edit: impl Fn(&mut Draft) -> Result<(), CatalogError>,
 ) -> Result<(), CatalogError> {

@@ -149,6 +149,11 @@ impl Survival {
         for own in &self.survivors {
             let folder = self.layout.node(&own.node);
             directory_in(&folder)?.learn(&self.directory)?;
+            // It must not wait for the lost zones, although they were ahead of it.
+            match std::fs::remove_file(folder.join(crate::progress::FILE)) {
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                removed => removed?,
+            }
             let tables = folder.join("dynamodb");
             let key = self.root_keys.data_key_of(&folder)?;
             unlock_tables(&tables, &key)?;

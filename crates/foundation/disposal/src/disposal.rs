@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use crate::retired::{Owner, RetiredCopies, remove_tree};
+use crate::retired::{Note, Owner, RetiredCopies, remove_tree};
 
 /// The name of the folder in which files are gathered before they are retired.
 const STAGING: &str = "retiring";
@@ -23,6 +23,8 @@ pub enum Disposal {
         retired: RetiredCopies,
         /// The resource that the files belong to.
         owner: Owner,
+        /// The name of the folder that the files came from, by which their key is found.
+        member: String,
         /// The reason, for the operator.
         why: String,
     },
@@ -47,8 +49,9 @@ impl Disposal {
             Disposal::Replaced {
                 retired,
                 owner,
+                member,
                 why,
-            } => retired.retire(folder, owner, why),
+            } => retired.retire(folder, &Note::new(owner, member, why)),
         }
     }
 
@@ -61,6 +64,7 @@ impl Disposal {
         let Disposal::Replaced {
             retired,
             owner,
+            member,
             why,
         } = self
         else {
@@ -70,18 +74,18 @@ impl Disposal {
         if files.is_empty() || retired.list()?.iter().any(is_kept) {
             return Ok(());
         }
-        let staging = home.join(STAGING);
+        let (staging, note) = (home.join(STAGING), Note::new(owner, member, why));
         remove_tree(&staging)?;
         fs::create_dir(&staging)?;
         let copied = files.iter().try_for_each(|file| copy_into(file, &staging));
         if let Err(error) = copied.and_then(|()| File::open(&staging)?.sync_all()) {
             remove_tree(&staging)?;
             return match error.kind() {
-                io::ErrorKind::StorageFull => retired.note_no_space(owner, why),
+                io::ErrorKind::StorageFull => retired.note_no_space(&note),
                 _ => Err(error),
             };
         }
-        retired.retire(&staging, owner, why)
+        retired.retire(&staging, &note)
     }
 }
 
@@ -109,6 +113,7 @@ mod tests {
         let replaced = Disposal::Replaced {
             retired: retired.clone(),
             owner: Owner::Instance(String::from("db-X")),
+            member: String::from("member"),
             why: String::from("a fresh copy"),
         };
         (node, data, retired, replaced)

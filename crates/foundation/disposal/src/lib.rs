@@ -7,4 +7,4 @@ mod disposal;
 mod retired;
 
 pub use disposal::Disposal;
-pub use retired::{Owner, RETENTION_MS, RetiredCopies, RetiredCopy};
+pub use retired::{Evidence, Owner, RetiredCopies, RetiredCopy};

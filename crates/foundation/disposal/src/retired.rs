@@ -18,11 +18,13 @@ use quorate_base::UnixMillis;
 use crate::Disposal;
 
 /// How long a retired copy stays.
-pub const RETENTION_MS: u64 = 24 * 3_600_000;
+const RETENTION_MS: u64 = 24 * 3_600_000;
 
 const FORMAT: u32 = 1;
 const NOTE: &str = "note.json";
 const FILES: &str = "files";
+/// A store is retired beside its own folder, as `STORE.damaged-MILLIS`. Operators' scripts know that name.
+const STORE_MARK: &str = ".damaged-";
 const GAVE_WAY: &str = "gave-way";
 
 /// The resource that a copy belongs to, by its resource id.
@@ -33,6 +35,8 @@ pub enum Owner {
     Instance(String),
     /// A cache.
     Cache(String),
+    /// One of the node's stores, which holds many resources, by the name of its folder.
+    Store(String),
 }
 
 /// One retired copy.
@@ -40,6 +44,8 @@ pub enum Owner {
 pub struct RetiredCopy {
     /// The resource that the files belong to.
     pub owner: Owner,
+    /// The name of the folder that the files came from.
+    pub member: String,
     /// The reason why the copy was replaced.
     pub why: String,
     /// When it was retired.
@@ -48,11 +54,41 @@ pub struct RetiredCopy {
     pub files: PathBuf,
 }
 
+/// The reason why a retired copy may go for good, once its day is over. A status in the catalog is none.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Evidence {
+    /// The catalog's quorum no longer has its resource.
+    ResourceGone,
+    /// Another copy serves, and a scrub that began at this time has read it whole and found it intact.
+    SuccessorRead(UnixMillis),
+}
+
+impl RetiredCopy {
+    /// Whether its day is over.
+    #[must_use]
+    pub fn is_due(&self, now: UnixMillis) -> bool {
+        now.millis_since(self.at) >= RETENTION_MS
+    }
+}
+
 #[derive(Serialize, Deserialize)]
-struct Note {
+pub(crate) struct Note {
     format: u32,
     owner: Owner,
+    #[serde(default)]
+    member: String,
     why: String,
+}
+
+impl Note {
+    pub(crate) fn new(owner: &Owner, member: &str, why: &str) -> Note {
+        Note {
+            format: FORMAT,
+            owner: owner.clone(),
+            member: member.to_owned(),
+            why: why.to_owned(),
+        }
+    }
 }
 
 /// The retired copies of one node. All its methods block, and return the file system's errors.
@@ -76,41 +112,37 @@ impl RetiredCopies {
         RetiredCopies::of_node(members.parent().unwrap_or(members))
     }
 
-    pub(crate) fn retire(&self, folder: &Path, owner: &Owner, why: &str) -> io::Result<()> {
-        match self.add(owner, why, |entry| fs::rename(folder, entry.join(FILES))) {
+    pub(crate) fn retire(&self, folder: &Path, note: &Note) -> io::Result<()> {
+        let moved = match &note.owner {
+            Owner::Store(name) => fs::rename(
+                folder,
+                self.folder
+                    .with_file_name(format!("{name}{STORE_MARK}{}", UnixMillis::now().0)),
+            ),
+            _ => self.add(note, |entry| fs::rename(folder, entry.join(FILES))),
+        };
+        match moved {
             // Copying would decrypt the files, and fill a disk that was not meant for them.
             Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
-                self.note_no_space(owner, why)?;
+                self.note_no_space(note)?;
                 return Disposal::Scratch.remove(folder);
             }
             moved => moved?,
         }
-        tracing::info!(?owner, why, "a copy is retired");
+        tracing::info!(owner = ?note.owner, why = note.why, "a copy is retired");
         sync_parent(folder)
     }
 
     /// Records files that could not be kept, as if they had given way at once.
-    pub(crate) fn note_no_space(&self, owner: &Owner, why: &str) -> io::Result<()> {
-        self.add(owner, why, |entry| {
-            File::create(entry.join(GAVE_WAY)).map(drop)
-        })
+    pub(crate) fn note_no_space(&self, note: &Note) -> io::Result<()> {
+        self.add(note, |entry| File::create(entry.join(GAVE_WAY)).map(drop))
     }
 
     /// Makes an entry with a durable note, and then has `fill` complete it.
-    fn add(
-        &self,
-        owner: &Owner,
-        why: &str,
-        fill: impl FnOnce(&Path) -> io::Result<()>,
-    ) -> io::Result<()> {
+    fn add(&self, note: &Note, fill: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
         let entry = self.new_entry()?;
-        let note = Note {
-            format: FORMAT,
-            owner: owner.clone(),
-            why: why.to_owned(),
-        };
         let filled = File::create_new(entry.join(NOTE)).and_then(|mut file| {
-            file.write_all(&serde_json::to_vec(&note)?)?;
+            file.write_all(&serde_json::to_vec(note)?)?;
             file.sync_all()?;
             sync_parent(&self.folder)?;
             sync_parent(&entry)?;
@@ -158,6 +190,7 @@ impl RetiredCopies {
             let note: Note = serde_json::from_slice(&fs::read(entry.join(NOTE)).ok()?).ok()?;
             entry.join(part).exists().then(|| RetiredCopy {
                 owner: note.owner,
+                member: note.member,
                 why: note.why,
                 at,
                 files: entry.join(FILES),
@@ -170,14 +203,36 @@ impl RetiredCopies {
     pub fn list(&self) -> io::Result<Vec<RetiredCopy>> {
         let mut copies = self.with_part(FILES)?;
         copies.retain(|copy| !copy.files.with_file_name(GAVE_WAY).exists());
+        for entry in fs::read_dir(self.folder.parent().unwrap_or(&self.folder))? {
+            copies.extend(store_at(entry?.path()));
+        }
+        copies.sort_by_key(|copy| copy.at);
         Ok(copies)
     }
 
-    /// Deletes the copies whose retention is over.
-    pub fn expire(&self, now: UnixMillis) -> io::Result<()> {
+    /// Deletes a copy if its day is over, and the evidence is from after its retirement.
+    pub fn expire(
+        &self,
+        copy: &RetiredCopy,
+        evidence: Evidence,
+        now: UnixMillis,
+    ) -> io::Result<()> {
+        let is_stale = matches!(evidence, Evidence::SuccessorRead(at) if at < copy.at);
+        if copy.is_due(now) && !is_stale {
+            tracing::info!(owner = ?copy.owner, ?evidence, "a retired copy is removed");
+            self.forget(copy)?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the entries without a note, a day after a crash has left them.
+    pub fn remove_leftovers(&self, now: UnixMillis) -> io::Result<()> {
+        let is_whole = |entry: &Path| {
+            entry.join(NOTE).exists() && [FILES, GAVE_WAY].iter().any(|it| entry.join(it).exists())
+        };
         let entries = self.entries()?.into_iter();
         entries
-            .filter(|(at, _)| now.millis_since(*at) >= RETENTION_MS)
+            .filter(|(at, entry)| now.millis_since(*at) >= RETENTION_MS && !is_whole(entry))
             .try_for_each(|(_, entry)| remove_entry(&entry))
     }
 
@@ -190,9 +245,17 @@ impl RetiredCopies {
     }
 
     /// Deletes copies while the disk `lacks_space`, the oldest first. Each resource's first and last copy go after all others: a
-    /// rebuild that repeats must not push out the copy that it began with.
-    pub fn give_way(&self, lacks_space: impl Fn() -> bool) -> io::Result<()> {
-        let all = self.list()?;
+    /// rebuild that repeats must not push out the copy that it began with. Stores stay, and so do the copies that `may_be_last`.
+    pub fn give_way(
+        &self,
+        lacks_space: impl Fn() -> bool,
+        may_be_last: impl Fn(&Owner) -> bool,
+    ) -> io::Result<()> {
+        if !lacks_space() {
+            return Ok(());
+        }
+        let mut all = self.list()?;
+        all.retain(|copy| !matches!(copy.owner, Owner::Store(_)) && !may_be_last(&copy.owner));
         let mut in_order = all.clone();
         in_order.sort_by_key(|copy| {
             let mut own = all.iter().filter(|other| other.owner == copy.owner);
@@ -217,8 +280,22 @@ impl RetiredCopies {
 
     /// Removes a copy's entry.
     pub fn forget(&self, copy: &RetiredCopy) -> io::Result<()> {
-        copy.files.parent().map_or(Ok(()), remove_entry)
+        match copy.owner {
+            Owner::Store(_) => Disposal::Scratch.remove(&copy.files),
+            _ => copy.files.parent().map_or(Ok(()), remove_entry),
+        }
     }
+}
+
+fn store_at(files: PathBuf) -> Option<RetiredCopy> {
+    let (name, millis) = files.file_name()?.to_str()?.split_once(STORE_MARK)?;
+    Some(RetiredCopy {
+        owner: Owner::Store(name.to_owned()),
+        member: name.to_owned(),
+        why: String::from("it was damaged, or the operator had it rebuilt"),
+        at: UnixMillis(millis.parse().ok()?),
+        files,
+    })
 }
 
 fn remove_entry(entry: &Path) -> io::Result<()> {
@@ -255,7 +332,9 @@ mod tests {
         for id in ids {
             let data = node.path().join("data");
             fs::create_dir(&data).unwrap();
-            retired.retire(&data, &owner(id), "a test").unwrap();
+            retired
+                .retire(&data, &Note::new(&owner(id), id, "a test"))
+                .unwrap();
         }
         (node, retired)
     }
@@ -265,20 +344,44 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_stays_for_a_day() {
-        let (_node, retired) = node_with(&["a"]);
-        let end = retired.list().unwrap()[0].at.0 + RETENTION_MS;
-        retired.expire(UnixMillis(end - 1)).unwrap();
-        assert_eq!(retired.list().unwrap().len(), 1);
-        retired.expire(UnixMillis(end)).unwrap();
-        assert_eq!(retired.entries().unwrap(), []);
+    fn a_copy_stays_for_a_day_and_until_another_was_read() {
+        let (node, retired) = node_with(&["a"]);
+        fs::create_dir(node.path().join("raft")).unwrap();
+        let note = Note::new(&Owner::Store(String::from("raft")), "raft", "a test");
+        retired.retire(&node.path().join("raft"), &note).unwrap();
+        let copies = retired.list().unwrap();
+        assert_eq!(copies.len(), 2);
+        for copy in copies {
+            let (at, end) = (copy.at.0, copy.at.0 + RETENTION_MS);
+            for (read_at, now, stays) in
+                [(at, end - 1, true), (at - 1, end, true), (at, end, false)]
+            {
+                retired.remove_leftovers(UnixMillis(now)).unwrap();
+                retired
+                    .expire(
+                        &copy,
+                        Evidence::SuccessorRead(UnixMillis(read_at)),
+                        UnixMillis(now),
+                    )
+                    .unwrap();
+                assert_eq!(copy.files.exists(), stays, "{copy:?} {read_at} {now}");
+            }
+        }
+        assert_eq!(retired.list().unwrap(), []);
+    }
+
+    #[test]
+    fn a_copy_that_may_be_the_last_does_not_give_way() {
+        let (_node, retired) = node_with(&["a", "b"]);
+        retired.give_way(|| true, |it| *it == owner("a")).unwrap();
+        assert_eq!(owners(retired.list().unwrap()), [owner("a")]);
     }
 
     #[test]
     fn the_oldest_copy_gives_way_first_and_is_reported() {
         let (_node, retired) = node_with(&["a", "b"]);
         retired
-            .give_way(|| retired.list().unwrap().len() > 1)
+            .give_way(|| retired.list().unwrap().len() > 1, |_| false)
             .unwrap();
         assert_eq!(owners(retired.list().unwrap()), [owner("b")]);
         let gone = retired.gave_way().unwrap();
@@ -292,7 +395,7 @@ mod tests {
         let (_node, retired) = node_with(&["a", "b", "a", "a", "a"]);
         let before = retired.list().unwrap();
         retired
-            .give_way(|| retired.list().unwrap().len() > 3)
+            .give_way(|| retired.list().unwrap().len() > 3, |_| false)
             .unwrap();
         assert_eq!(
             retired.list().unwrap(),

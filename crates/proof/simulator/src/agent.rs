@@ -56,6 +56,7 @@ impl World {
         };
         let effects = match database.topology.role_of(&node_id(node)) {
             _ if self.nodes[node].has_older_disk => vec![Effect::Change(Change::RolledBack)],
+            _ if self.nodes[node].has_short_log => vec![Effect::Change(Change::ShortLog)],
             None => vec![Effect::Newest, Effect::Leave],
             Some(role) => self.effects_of(node, &database, role),
         };

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{DiskStamp, Outcome, Rollback, Store, Stored, Txn};
-use quorate_rds::model::MemberState;
+use quorate_rds::model::{Behind, MemberState};
 
 use crate::effects::{Effect, PATIENCE_MS};
 use crate::record::{Database, database, node_id};
@@ -23,6 +23,7 @@ pub(crate) enum Change {
     /// lists that standby as promotable.
     Anew,
     RolledBack,
+    ShortLog,
     Serving(u64),
     Followable(u64),
     Down(u64),
@@ -85,8 +86,10 @@ impl World {
     /// Completes the current atomic action of a node's agent, and schedules the next one.
     fn proceed(&mut self, node: usize) {
         let turn = self.next_turn(node);
-        if self.nodes[node].agent.queue.pop_front() == Some(Effect::Change(Change::RolledBack)) {
-            self.nodes[node].has_older_disk = false;
+        match self.nodes[node].agent.queue.pop_front() {
+            Some(Effect::Change(Change::RolledBack)) => self.nodes[node].has_older_disk = false,
+            Some(Effect::Change(Change::ShortLog)) => self.nodes[node].has_short_log = false,
+            _ => {}
         }
         self.after(1, Event::Act(node, turn));
     }
@@ -120,6 +123,7 @@ fn changed(stored: &Stored<Database>, node: usize, change: Change, now: UnixMill
             topology.set_address(&own, SocketAddr::from(([127, 0, 0, 1], port)));
         }
         Change::Claim => {}
+        Change::ShortLog => topology.fall_behind(&own, Behind::Log),
         Change::RolledBack => {
             let found = DiskStamp::default();
             topology.note_rollback(

@@ -1,4 +1,4 @@
-//! Injects faults into one host while all database copies are healthy: its disk is rolled back, or its catalog view stalls.
+//! Injects faults into one host while all database copies are healthy: its disk is rolled back or damaged, or its catalog view stalls.
 
 use crate::observe::Breach;
 use crate::record::{NODES, database, index_of};
@@ -32,6 +32,29 @@ impl World {
         self.run_for(6_000);
         self.run_until(RECOVERY_MS, |world| {
             is_complete(world) && world.nodes.iter().all(|node| !node.has_older_disk)
+        });
+    }
+
+    /// Crashes all hosts, and restarts them in random order. One comes back with only the beginning of its log.
+    pub(crate) fn damage_a_log(&mut self) {
+        let node = self.pick(0, NODES as u64 - 1) as usize;
+        self.run_for(1_000);
+        self.run_until(RECOVERY_MS, is_complete);
+        for any in 0..NODES {
+            let lasts = self.pick(100, 6_000);
+            self.kill(any, lasts);
+        }
+        let lost = self.pick(1, 20) as usize;
+        if let Some(data) = &mut self.nodes[node].disk.data {
+            data.log.truncate(data.log.len().saturating_sub(lost));
+            self.nodes[node].has_short_log = !self.rules.trust_short_logs;
+            self.observed.note(self.now, || {
+                format!("the log of {node} loses {lost} writes")
+            });
+        }
+        self.run_for(6_000);
+        self.run_until(RECOVERY_MS, |world| {
+            is_complete(world) && world.nodes.iter().all(|node| !node.has_short_log)
         });
     }
 

@@ -66,6 +66,8 @@ pub(crate) struct Node {
     pub(crate) renewed_at: Revision,
     /// Whether the node's disk was rolled back, and the catalog does not know it yet.
     pub(crate) has_older_disk: bool,
+    /// Whether the node's log has lost its end, and the catalog does not know it yet.
+    pub(crate) has_short_log: bool,
     pub(crate) lease_until: Option<Local>,
     pub(crate) leading: Option<Leading>,
     pub(crate) disk: Disk,
@@ -88,6 +90,7 @@ impl Node {
             is_view_stalled: false,
             renewed_at: Revision::default(),
             has_older_disk: false,
+            has_short_log: false,
             lease_until: None,
             leading: None,
             disk: Disk::default(),

@@ -193,9 +193,9 @@ impl World {
                 self.breach(Breach::Needless { old });
             }
         }
-        // Do not check the promotion of a node whose disk was rolled back, which the catalog cannot know yet. Other checks, at an
+        // Do not check the promotion of a node whose disk has lost commits, which the catalog cannot know yet. Other checks, at an
         // engine's start, verify that this node never runs as the primary.
-        if self.nodes[index_of(node)].has_older_disk {
+        if self.nodes[index_of(node)].has_older_disk || self.nodes[index_of(node)].has_short_log {
             return;
         }
         let promotion = Promotion {

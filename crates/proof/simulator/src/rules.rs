@@ -7,10 +7,12 @@ pub struct Rules {
     pub waits_late: bool,
     /// The database is a Multi-AZ DB cluster, with a second standby.
     pub two_standbys: bool,
-    /// Scenario: at the simulation's end, one disk is rolled back, and one host stops receiving catalog changes.
+    /// Scenario: at the simulation's end, one disk is rolled back, one log is damaged, and one host stops receiving catalog changes.
     pub host_faults: bool,
     /// Injected bug: a node does not check with the catalog whether its disk was rolled back.
     pub trust_older_disks: bool,
+    /// Injected bug: an engine starts on a log that has lost its end.
+    pub trust_short_logs: bool,
     /// Injected bug: a node renews its lease although its catalog view is behind the revision of the previous renewal.
     pub renew_without_view: bool,
     /// Injected bug: a primary whose first commits skip synchronous replication starts while its standby still counts as in sync.

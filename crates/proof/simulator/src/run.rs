@@ -61,6 +61,7 @@ pub fn run_seed(seed: u64, rules: Rules) -> RunResult {
     }
     if rules.host_faults && world.observed.breaches.is_empty() {
         world.roll_a_disk_back();
+        world.damage_a_log();
         world.stall_the_primarys_view();
     }
     let end = world.now + AFTERWARDS_MS;

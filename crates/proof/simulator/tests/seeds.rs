@@ -125,6 +125,14 @@ fn promises_are_kept_with_an_older_disk_and_a_half_dead_host() {
         |breach| matches!(breach, Breach::Ledger(_)),
     );
     caught(
+        "trust_short_logs",
+        Rules {
+            trust_short_logs: true,
+            ..faulty
+        },
+        |breach| matches!(breach, Breach::Ledger(_)),
+    );
+    caught(
         "renew_without_view",
         Rules {
             renew_without_view: true,

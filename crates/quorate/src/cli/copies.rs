@@ -20,6 +20,12 @@ pub(crate) struct CopiesArgs {
     /// Carry --continue-from out
     #[arg(long, requires = "continue_from")]
     pub(crate) accept_loss: bool,
+    /// Make a new resource from the retired copy with this number
+    #[arg(long, value_name = "NUMBER", requires = "new_name", conflicts_with_all = ["rebuild", "continue_from"])]
+    pub(crate) open: Option<u64>,
+    /// The name of that resource, and of the snapshot that it is restored from
+    #[arg(long = "as", value_name = "NAME", requires = "open")]
+    pub(crate) new_name: Option<String>,
     #[command(flatten)]
     pub(crate) show: ShowArgs,
 }
@@ -27,7 +33,7 @@ pub(crate) struct CopiesArgs {
 /// Options of `scrub`.
 #[derive(Debug, Args)]
 pub(crate) struct ScrubArgs {
-    /// A DB instance, cluster or table, or `catalog`; KIND/NAME where a name is shared
+    /// A DB instance, cluster, table or cache, or `catalog`; KIND/NAME where a name is shared
     pub(crate) resource: String,
     #[command(flatten)]
     pub(crate) show: ShowArgs,

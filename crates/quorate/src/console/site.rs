@@ -5,9 +5,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
+use serde_json::json;
 
-use quorate_base::{Boxed, RegionName};
-use quorate_console::{Action, Board, LogTail, Site, Verb};
+use quorate_base::{AccountId, Boxed, RegionName};
+use quorate_console::{Action, Board, CopiesRequest, CopyTool, LogTail, Site, Verb};
 use quorate_installation::config::Config;
 use quorate_installation::control::{ZoneAction, ask_control};
 use quorate_installation::layout::Layout;
@@ -18,6 +19,7 @@ use quorate_views::metrics::Metrics;
 
 use super::drills::Drills;
 use super::parts;
+use crate::copies::{RegionNodes, Resource};
 use crate::log_files;
 
 const LOG_LINES: usize = 200;
@@ -30,6 +32,7 @@ pub(crate) struct LiveSite {
     drills: Drills,
     endpoint_address: IpAddr,
     receivers: Receivers,
+    account: AccountId,
 }
 
 impl LiveSite {
@@ -45,6 +48,7 @@ impl LiveSite {
             metrics,
             endpoint_address: config.endpoint_address,
             receivers: Receivers::of(config),
+            account: config.account_id.clone(),
             drills: Drills::new(layout.clone(), config.file.clone()),
         }
     }
@@ -88,6 +92,28 @@ impl LiveSite {
             }
         }
         Ok(())
+    }
+
+    async fn use_copy_tool(&self, request: CopiesRequest) -> anyhow::Result<serde_json::Value> {
+        let own = self
+            .regions
+            .iter()
+            .find(|own| *own.name() == request.region);
+        let own = own.with_context(|| format!("this gateway does not serve {}", request.region))?;
+        let resource = Resource::find(
+            &[RegionNodes::read(own, &self.account).await?],
+            &request.resource,
+        )
+        .await?;
+        Ok(match request.tool {
+            CopyTool::List => json!(resource.rows().await?),
+            CopyTool::Scrub => json!(resource.scrub().await),
+            CopyTool::Rebuild(node) => json!([resource.rebuild(&node).await?]),
+            CopyTool::ContinueFrom(node, accepts_loss) => {
+                json!(resource.continue_from(&node, accepts_loss).await?)
+            }
+            CopyTool::Snapshot(id, name) => json!(resource.snapshot_retired(id, &name).await?),
+        })
     }
 
     async fn tails(&self, of: &str) -> anyhow::Result<Vec<LogTail>> {
@@ -139,7 +165,15 @@ impl Site for LiveSite {
                 .await
                 .map_err(|e| format!("{e:#}"))?;
             rows.retain(|row| row.id == id);
-            Ok(serde_json::json!(rows))
+            Ok(json!(rows))
+        })
+    }
+
+    fn copies(&self, request: CopiesRequest) -> Boxed<'_, Result<serde_json::Value, String>> {
+        Box::pin(async move {
+            self.use_copy_tool(request)
+                .await
+                .map_err(|e| format!("{e:#}"))
         })
     }
 

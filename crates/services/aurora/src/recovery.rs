@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use quorate_backup::{LogRun, cut_missing, decide_restore, end_chain, restorable};
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, CatalogError, Draft, Objects, Record, Recoverable, RecoveryPlan, RestoreProgress,
-    Stored, View, is_object_of, key_of,
+    Archived, BackupDamage, CatalogError, DamageRemedy, Draft, Objects, Record, Recoverable,
+    RecoveryPlan, RestoreProgress, Stored, View, is_object_of, key_of,
 };
 use quorate_rds::clusters::backup::bases_of;
 use quorate_rds::clusters::model::{
@@ -14,7 +14,10 @@ use quorate_rds::clusters::model::{
     FormerBackup, Group, MemberDesired, RestoreSource, SnapshotImage, Volume,
 };
 use quorate_rds::clusters::records;
-use quorate_rds::model::{Desired, MemberState, ParametersApplied, SnapshotStatus, Status};
+use quorate_rds::events::{ResourceOwner, cluster_event};
+use quorate_rds::model::{
+    Desired, EventCategory, MemberState, ParametersApplied, SnapshotStatus, Status,
+};
 use quorate_rds::offerings::is_of_other_format;
 use quorate_rds::recovery::{ANY_AGE_DAYS, FORKED, archived_log};
 use quorate_volume::protocol::WRITE_QUORUM;
@@ -140,6 +143,48 @@ impl Recoverable for Clusters {
             catalog.put(&backup.id, &log);
         }
         Ok(None)
+    }
+
+    fn mend(
+        &self,
+        catalog: &mut Draft,
+        backup: &Archived,
+        damage: &BackupDamage,
+    ) -> Result<DamageRemedy, CatalogError> {
+        let owner = ResourceOwner {
+            region: damage.region.clone(),
+            account: damage.account.clone(),
+        };
+        let (key, event) = cluster_event(
+            damage.at,
+            &owner,
+            &backup.resource,
+            &damage.message,
+            EventCategory::Backup,
+        );
+        catalog.put(&key, &event);
+        let snapshot = backup
+            .name
+            .as_ref()
+            .map(|_| catalog.read::<ClusterSnapshot>(&backup.id))
+            .transpose()?
+            .flatten();
+        let id = snapshot
+            .as_ref()
+            .map_or(&backup.id, |it| &it.cluster_resource_id);
+        let is_manual = snapshot.as_ref().is_some_and(|it| !it.automated);
+        let Some(mut log) = catalog.read::<ClusterBackup>(id)?.filter(|_| !is_manual) else {
+            return Ok(DamageRemedy::None);
+        };
+        // A new chain gets a base of its own.
+        let why = "its backup was damaged";
+        if end_chain(&mut log.chains, why) {
+            log.archiver = log
+                .archiver
+                .map(|last| last.failed(why.to_owned(), damage.at));
+        }
+        catalog.put(id, &log);
+        Ok(snapshot.map_or(DamageRemedy::NewBase, |_| DamageRemedy::Replacement))
     }
 
     fn restore(

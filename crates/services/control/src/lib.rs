@@ -72,11 +72,12 @@ pub use links::{Link, LinkError, Links};
 pub use messages::{Observations, Session, Sessions};
 pub use mirror::Mirror;
 pub use node_record::NodeRecord;
-pub use polling::{Polling, next_tick};
+pub use polling::{Polling, keep_recording, next_tick};
 pub use port_table::{PortClaim, PortTable};
 pub use record::{Record, Stored, key_of};
 pub use recovery::{
-    Archived, AwaitedNodes, Objects, Recoverable, RecoveryPlan, RestoreProgress, is_object_of,
+    Archived, AwaitedNodes, BackupDamage, DamageRemedy, Objects, Recoverable, RecoveryPlan,
+    RestoreProgress, is_object_of,
 };
 pub use remote::Remote;
 pub use replica::Replica;

@@ -22,6 +22,27 @@ pub fn next_tick(period: Duration) -> Sleep {
     tokio::time::sleep(until_tick(UnixMillis::now(), period))
 }
 
+/// Calls `record` at each tick with what it returned last, until the future is dropped. It is for records that stay true when they
+/// are old, so a failure is only logged: the member's own poll reports an engine or a disk that fails.
+pub async fn keep_recording<
+    S: Clone + Default,
+    E: std::fmt::Display,
+    F: Future<Output = Result<S, E>>,
+>(
+    polling: &Polling,
+    every: Duration,
+    record: impl Fn(S) -> F,
+) {
+    let mut recorded = S::default();
+    loop {
+        match record(recorded.clone()).await {
+            Ok(next) => recorded = next,
+            Err(error) => tracing::debug!(%error, "a record beside a member's data is not current"),
+        }
+        next_tick(polling.idle_period().max(every)).await;
+    }
+}
+
 pub(crate) fn until_tick(now: UnixMillis, period: Duration) -> Duration {
     let period_ms = u64::try_from(period.as_millis()).unwrap_or(u64::MAX).max(1);
     Duration::from_millis(period_ms - now.0 % period_ms)

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use quorate_base::{NodeId, UnixMillis, ZoneName};
+use quorate_base::{AccountId, NodeId, RegionName, UnixMillis, ZoneName};
 
 use crate::draft::Draft;
 use crate::error::CatalogError;
@@ -71,6 +71,17 @@ pub trait Recoverable: Sync {
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError>;
 
+    /// Reports a damaged object of a backup, and has a base backup taken that does without it. No log is cut: earlier points in
+    /// time may be all that is left.
+    fn mend(
+        &self,
+        _catalog: &mut Draft,
+        _backup: &Archived,
+        _damage: &BackupDamage,
+    ) -> Result<DamageRemedy, CatalogError> {
+        Ok(DamageRemedy::None)
+    }
+
     /// Rewrites the catalog so that each of the service's resources is restored from its latest backup. It is called after `fork`.
     fn restore(
         &self,
@@ -89,6 +100,30 @@ pub trait Recoverable: Sync {
 
     /// A restored resource's progress.
     fn progress(&self, catalog: &Draft, id: &str) -> Result<RestoreProgress, CatalogError>;
+}
+
+/// The finding that an object of a backup is damaged.
+#[derive(Debug, Clone)]
+pub struct BackupDamage {
+    /// The region of the backup's resource.
+    pub region: RegionName,
+    /// Its account.
+    pub account: AccountId,
+    /// The text of its event.
+    pub message: String,
+    /// When it was found.
+    pub at: UnixMillis,
+}
+
+/// A service's answer to a damaged backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DamageRemedy {
+    /// Only its user can replace it.
+    None,
+    /// A new base backup is taken. The damaged backup still serves the times that do not need that object.
+    NewBase,
+    /// Likewise, and the damaged backup is of no use.
+    Replacement,
 }
 
 /// The archive objects that the restore of one backup reads.

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, CatalogError, Draft, Objects, Record, Recoverable, RecoveryPlan, RestoreProgress,
-    Stored, key_of,
+    Archived, BackupDamage, CatalogError, DamageRemedy, Draft, Objects, Record, Recoverable,
+    RecoveryPlan, RestoreProgress, Stored, key_of,
 };
 
 use crate::ledger;
@@ -89,6 +89,23 @@ impl Recoverable for Tables {
             begin_anew(catalog, &backup.id, open, now)?;
         }
         Ok(Some(key_of::<Backup>(&backup.id)))
+    }
+
+    fn mend(
+        &self,
+        catalog: &mut Draft,
+        backup: &Archived,
+        _: &BackupDamage,
+    ) -> Result<DamageRemedy, CatalogError> {
+        let is_growing = |it: &Backup| {
+            it.state == BackupState::Open && matches!(it.kind, BackupKind::Continuous(_))
+        };
+        let Some(mut record) = catalog.read::<Backup>(&backup.id)?.filter(is_growing) else {
+            return Ok(DamageRemedy::None);
+        };
+        record.damaged_attempt = Some(record.chain.attempts);
+        catalog.put(&backup.id, &record);
+        Ok(DamageRemedy::NewBase)
     }
 
     fn restore(

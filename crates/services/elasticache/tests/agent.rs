@@ -83,6 +83,7 @@ impl World {
         for node in &map.nodes {
             let identity = Identity::for_node(&ca, &map, &node.id).unwrap();
             let config = AgentConfig {
+                scrub_every: Duration::ZERO,
                 node: node.id.clone(),
                 engine_ip: node.address.ip(),
                 endpoint_address: [127, 0, 0, 1].into(),

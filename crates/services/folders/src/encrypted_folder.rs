@@ -84,6 +84,21 @@ impl EncryptedFolder {
         Ok(is_locked)
     }
 
+    /// Unlocks files that were moved out of the folder, and have kept its key.
+    ///
+    /// # Errors
+    /// As [`EncryptedFolder::unlock`].
+    pub async fn unlock_moved(&mut self, moved: &Path) -> Result<(), EncryptionError> {
+        if encryption_of(moved).map_err(self.failed())? == FolderEncryption::Encrypted {
+            self.fetch_key().await?;
+        }
+        let unlocked = self
+            .key
+            .iter()
+            .try_for_each(|key| encrypt_folder(moved, key).map(drop));
+        Ok(unlocked.map_err(self.failed())?)
+    }
+
     /// Derives the folder's encryption key from the region's secret in the catalog. [`EncryptedFolder::make`] encrypts the folder
     /// only after this call.
     ///

@@ -16,6 +16,7 @@ pub mod logs;
 pub mod model;
 pub mod monitored;
 pub mod offerings;
+pub mod older_copies;
 pub mod packs;
 pub mod parameters;
 pub mod proxies;

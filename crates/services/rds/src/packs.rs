@@ -46,11 +46,11 @@ impl PacksError {
 pub(crate) type Packing = Packer<Box<dyn FnMut(FullPack) -> io::Result<()> + Send>>;
 
 /// Uploads the files that `fill` adds, as archive objects (packs) whose names begin with `stem`. Chunks that the snapshot `earlier`
-/// has are not stored again. The new snapshot is complete once its manifest is stored too.
+/// has are not stored again; with `true` beside it, only once their packs were verified. The new snapshot is complete once its manifest is stored too.
 pub(crate) async fn store_packs(
     archive: &Archive,
     stem: &str,
-    earlier: Option<&SnapshotObject>,
+    earlier: Option<(&SnapshotObject, bool)>,
     fill: impl FnOnce(&mut Packing) -> io::Result<()> + Send + 'static,
 ) -> Result<Manifest, PacksError> {
     let now = UnixMillis::now();
@@ -61,10 +61,10 @@ pub(crate) async fn store_packs(
             .map_err(|_| io::ErrorKind::BrokenPipe.into())
     };
     let mut packer = Packing::new(stem.to_owned(), now, PACK_BYTES, Box::new(hand_on))?;
-    if let Some(earlier) = earlier
+    if let Some((earlier, verifies)) = earlier
         && let Some(manifest) = read_if_intact(archive, earlier).await?
     {
-        let shared = present_packs(archive, &manifest, now).await?;
+        let shared = present_packs(archive, &manifest, now, verifies).await?;
         packer.share(manifest, |pack| shared.contains(&pack.name));
     }
     let packing = spawn_blocking(move || fill(&mut packer).and_then(|()| packer.finish()));
@@ -82,15 +82,19 @@ async fn present_packs(
     archive: &Archive,
     manifest: &Manifest,
     now: UnixMillis,
+    verifies: bool,
 ) -> Result<BTreeSet<String>, PacksError> {
     let mut present = BTreeSet::new();
     let owned = archive.owned().await?;
     for pack in manifest.worth_sharing(now) {
-        match archive
-            .mark_of(&pack.name.parse()?)
-            .await
-            .map_err(PacksError::from)
-        {
+        let name = pack.name.parse()?;
+        let mark = async {
+            if verifies {
+                archive.verify(&name).await?;
+            }
+            archive.mark_of(&name).await
+        };
+        match mark.await.map_err(PacksError::from) {
             Ok(mark) => present.extend(owned.contains(&mark).then(|| pack.name.clone())),
             Err(error) if error.is_final() => {
                 tracing::warn!(%error, "a pack of an earlier snapshot is lost")

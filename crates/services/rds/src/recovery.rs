@@ -2,13 +2,15 @@
 //!
 //! An instance keeps its resource id, by which Terraform knows it. So its earlier backups stay its own.
 
+mod log;
+
 use std::collections::BTreeSet;
 
-use quorate_backup::{Base, LogChain, LogRun, Manifest, cut_missing, end_chain, restorable};
-use quorate_base::{NodeId, UnixMillis, ZoneName};
+use quorate_backup::{LogRun, Manifest, cut_missing, end_chain};
+use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, CatalogError, Draft, Endpoint, Objects, Record, Recoverable, RecoveryPlan,
-    RestoreProgress, Rollback, Stored, Txn, View, is_object_of, key_of,
+    Archived, BackupDamage, CatalogError, DamageRemedy, Draft, Endpoint, Objects, Record,
+    Recoverable, RecoveryPlan, RestoreProgress, Stored, Txn, View, is_object_of, key_of,
 };
 
 use crate::blue_green::{Deployment, Stage};
@@ -20,10 +22,12 @@ use crate::events::{ResourceOwner, instance_event};
 use crate::model::{
     Desired, EngineInquiry, EngineParameters, Event, EventCategory, Follower, Following, Host,
     Instance, InstanceBackup, MemberState, Order, Restore, Settings, Snapshot, SnapshotObject,
-    SnapshotStatus, Status, Topology, reported_name,
+    SnapshotStatus, Status, SuspectLog, Topology, reported_name,
 };
 use crate::offerings::major_of;
 use crate::proxies::{Drain, ProxyGateway};
+
+pub use log::archived_log;
 
 /// The reason recorded for the gap in an instance's archived log when the region is restored to an earlier state.
 pub const FORKED: &str = "the region went on from an earlier state";
@@ -178,6 +182,48 @@ impl Recoverable for Instances {
         Ok(None)
     }
 
+    fn mend(
+        &self,
+        catalog: &mut Draft,
+        backup: &Archived,
+        damage: &BackupDamage,
+    ) -> Result<DamageRemedy, CatalogError> {
+        let snapshot = catalog.read::<Snapshot>(&backup.id)?;
+        let id = snapshot
+            .as_ref()
+            .map_or(&backup.id, |it| &it.instance_resource_id);
+        let instances = catalog.list::<Instance>()?;
+        let Some(instance) = instances.iter().find(|it| it.record.resource_id == *id) else {
+            return Ok(DamageRemedy::None);
+        };
+        let owner = ResourceOwner {
+            region: damage.region.clone(),
+            account: damage.account.clone(),
+        };
+        let (key, event) = instance_event(
+            damage.at,
+            &owner,
+            &instance.id,
+            &damage.message,
+            EventCategory::Backup,
+        );
+        catalog.put(&key, &event);
+        let Some(mut log) = catalog.read::<InstanceBackup>(id)? else {
+            return Ok(DamageRemedy::None);
+        };
+        let standby = log.suspect.and_then(|it| it.standby);
+        log.suspect = Some(SuspectLog {
+            since: damage.at,
+            standby,
+        });
+        catalog.put(id, &log);
+        Ok(match snapshot {
+            None => DamageRemedy::NewBase,
+            Some(snapshot) if snapshot.automated => DamageRemedy::Replacement,
+            Some(_) => DamageRemedy::None,
+        })
+    }
+
     fn restore(
         &self,
         catalog: &mut Draft,
@@ -267,99 +313,6 @@ impl Recoverable for Instances {
             _ => RestoreProgress::Back,
         })
     }
-}
-
-/// Marks the instances' data on a node as possibly lacking commits, because the node's disk was rolled back. A read replica just
-/// catches up.
-///
-/// # Errors
-/// When a record cannot be read.
-pub fn note_rollback(
-    catalog: &mut Draft,
-    owner: &ResourceOwner,
-    node: &NodeId,
-    rollback: Rollback,
-) -> Result<(), CatalogError> {
-    for stored in catalog.list::<Instance>()? {
-        let mut record = stored.record.clone();
-        record.topology.note_rollback(node, rollback);
-        if record.source.is_some() || record == stored.record {
-            continue;
-        }
-        record.drop_reboot_if_behind();
-        replace(catalog, &stored, &record)?;
-        let state = if record.topology.is_behind(node) {
-            "is empty or older than it was"
-        } else {
-            "is current again"
-        };
-        let message = format!("The disk of the copy in {} {state}", node.zone());
-        let (id, event) = instance_event(
-            UnixMillis::now(),
-            owner,
-            &stored.id,
-            &message,
-            EventCategory::Notification,
-        );
-        catalog.put(&id, &event);
-    }
-    Ok(())
-}
-
-/// Makes a node's copy of an instance the primary as it is, because the operator has accepted what it may lack. The other copies are
-/// then retired and rebuilt.
-///
-/// # Errors
-/// When a record cannot be read.
-pub fn continue_from(
-    catalog: &mut Draft,
-    owner: &ResourceOwner,
-    stored: &Stored<Instance>,
-    node: &NodeId,
-) -> Result<(), CatalogError> {
-    let (mut record, now) = (stored.record.clone(), UnixMillis::now());
-    record.order = None;
-    record.topology.resume_with(node, now);
-    replace(catalog, stored, &record)?;
-    if let Some(mut log) = catalog.read::<InstanceBackup>(&record.resource_id)? {
-        let _was_open = end_chain(&mut log.chains, "its DB instance continued with older data");
-        catalog.put(&record.resource_id, &log);
-    }
-    let zone = node.zone();
-    let message =
-        format!("The DB instance continues with its data in {zone}, as the operator has asked");
-    let (id, event) = instance_event(now, owner, &stored.id, &message, EventCategory::Recovery);
-    catalog.put(&id, &event);
-    Ok(())
-}
-
-/// Lists each gapless chain of archived log that has a base backup, for disaster recovery.
-pub fn archived_log<P: Copy + Default + Ord>(
-    id: &str,
-    resource: &str,
-    chains: &[LogChain<P>],
-    bases: &[Base<P>],
-    encrypted: bool,
-) -> Vec<Archived> {
-    let row = |chain: &LogChain<P>| {
-        let stretch = restorable(
-            std::slice::from_ref(chain),
-            bases,
-            ANY_AGE_DAYS,
-            chain.until,
-        )
-        .pop()?;
-        let objects = Objects {
-            names: chain.runs.iter().flat_map(LogRun::names).collect(),
-            manifest: None,
-        };
-        Some(Archived {
-            name: None,
-            earliest: stretch.earliest,
-            ..Archived::snapshot(id, resource, stretch.latest, objects, encrypted)
-        })
-    };
-    chains.iter().filter_map(row).collect()
 }
 
 /// A snapshot that users can restore, with its object and its point in time.
@@ -504,7 +457,7 @@ fn renew(
 }
 
 /// Writes an instance, and closes its endpoint unless the same primary serves.
-fn replace(
+pub(crate) fn replace(
     catalog: &mut Draft,
     old: &Stored<Instance>,
     new: &Instance,

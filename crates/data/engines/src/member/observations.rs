@@ -4,6 +4,7 @@
 //! ```text
 //!   ROOT/flushed           a position up to which the engine's log was on this disk, and a checksum
 //!   ROOT/received          likewise the last transaction in a MySQL standby's relay log, with its source's server id
+//!   ROOT/checkpoint.json   the extent of PostgreSQL's files at a checkpoint
 //!   ROOT/scrub.json        the last scrub
 //!   ROOT/scrub-wanted      there until a scrub has ended
 //!   ROOT/rebuild-wanted    there until the data is replaced
@@ -103,6 +104,12 @@ impl MemberPaths {
         self.root().join("received")
     }
 
+    /// The record of the files' extent at a checkpoint.
+    #[must_use]
+    pub fn checkpoint_extent(&self) -> PathBuf {
+        self.root().join("checkpoint.json")
+    }
+
     /// The record of the last scrub of the present data.
     #[must_use]
     pub fn last_scrub(&self) -> PathBuf {
@@ -152,13 +159,15 @@ impl MemberPaths {
         (text == line(position)).then_some(position)
     }
 
-    /// Forgets the flushed position, because the log is about to go back, or its loss is on record.
+    /// Forgets how far the log and the files had come, because they are about to go back, or their loss is on record.
     ///
     /// # Errors
     /// [`EngineError::Io`].
     pub fn forget_flushed(&self) -> Result<(), EngineError> {
-        let removed =
-            durable::remove(&self.received()).and_then(|()| durable::remove(&self.flushed()));
+        let records = [self.checkpoint_extent(), self.received(), self.flushed()];
+        let removed = records
+            .iter()
+            .try_for_each(|record| durable::remove(record));
         removed.map_err(EngineError::io("forget the log's position"))
     }
 

@@ -325,6 +325,25 @@ impl RedisClient {
         self.ask(&["ACL", "LOAD"]).await
     }
 
+    /// Has the append-only files written anew from memory, now or after the save that is under way.
+    ///
+    /// # Errors
+    /// [`EngineError::Redis`].
+    pub async fn rewrite_log(&self) -> Result<(), EngineError> {
+        self.ask::<String>(&["BGREWRITEAOF"]).await.map(drop)
+    }
+
+    /// Whether any database has a key.
+    ///
+    /// # Errors
+    /// [`EngineError::Redis`].
+    pub async fn has_any_keys(&self) -> Result<bool, EngineError> {
+        Ok(self
+            .ask::<String>(&["INFO", "keyspace"])
+            .await?
+            .contains("keys="))
+    }
+
     /// Begins a background save; INFO says how it ends.
     ///
     /// # Errors

@@ -4,6 +4,7 @@
 //!   ROOT/server.conf     rendered at each start; a server rewrites it when Sentinel tells it to
 //!   ROOT/users.acl       accounts
 //!   ROOT/data/           the working folder: dump.rdb, nodes.conf of a cluster, appendonlydir/ of a durable cache
+//!   ROOT/held/           links to the data files with which a replica started, until it has its primary's data
 //!   ROOT/tls/            certificates
 //!   ROOT/log/server.log
 //! ```
@@ -11,6 +12,7 @@
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use quorate_disposal::Disposal;
@@ -22,6 +24,8 @@ use crate::folder::{EngineFolder, TlsFiles, TlsPem};
 use crate::redis::nodes_file::{self, ClusterLead};
 use crate::strays;
 
+const SAVE_FILE: &str = "dump.rdb";
+const LOG_FOLDER: &str = "appendonlydir";
 const SOCKET_NAME: &str = "server.sock";
 
 /// Where one server keeps its files.
@@ -59,13 +63,13 @@ impl RedisPaths {
     /// The snapshot that the server writes, and loads at its start.
     #[must_use]
     pub fn rdb(&self) -> PathBuf {
-        self.data().join("dump.rdb")
+        self.data().join(SAVE_FILE)
     }
 
     /// The folder of the append-only files.
     #[must_use]
     pub fn log_folder(&self) -> PathBuf {
-        self.data().join("appendonlydir")
+        self.data().join(LOG_FOLDER)
     }
 
     /// Whether there is a whole append-only file: a server writes its manifest last.
@@ -184,12 +188,94 @@ impl RedisPaths {
         remove_unfinished_saves(&self.data()).map_err(EngineError::io("remove unfinished saves"))
     }
 
+    fn held(&self) -> PathBuf {
+        self.root().join("held")
+    }
+
+    /// Links the data files into a folder of their own, unless it has earlier ones: a full resynchronization replaces them without
+    /// the agent's knowledge. No server may run.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn hold_data(&self) -> Result<(), EngineError> {
+        let hold = || {
+            for file in self.data_files()? {
+                let link = self.held().join(&file);
+                fs::create_dir_all(link.parent().unwrap_or(&link))?;
+                fs::hard_link(self.data().join(file), link)?;
+            }
+            Ok(())
+        };
+        let held = if self.holds_data() { Ok(()) } else { hold() };
+        held.map_err(EngineError::io("keep the data files"))
+    }
+
+    /// Whether [`RedisPaths::hold_data`] has linked files.
+    #[must_use]
+    pub fn holds_data(&self) -> bool {
+        self.held().exists()
+    }
+
+    /// Hands the linked files to `replaced`, or drops the links if the server still has the saved keys.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn release_data(&self, replaced: &Disposal) -> Result<(), EngineError> {
+        // Append-only files have no position in the primary's stream, so their server always copies all.
+        let is_kept = !self.held().join(LOG_FOLDER).exists()
+            && fs::symlink_metadata(self.held().join(SAVE_FILE)).is_ok_and(|it| it.nlink() > 1);
+        let released = if is_kept {
+            &Disposal::Scratch
+        } else {
+            replaced
+        }
+        .remove(&self.held());
+        released.map_err(EngineError::io("retire the data files"))
+    }
+
+    /// Disposes of the data files, and leaves the server's place in its cluster. No server may run.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn remove_data(&self, disposal: &Disposal) -> Result<(), EngineError> {
+        self.release_data(disposal)?;
+        self.hold_data()?;
+        let remove = || {
+            disposal.remove(&self.held())?;
+            self.data_files()?
+                .iter()
+                .try_for_each(|file| durable::remove(&self.data().join(file)))
+        };
+        remove().map_err(EngineError::io("retire the data files"))
+    }
+
+    /// Fills the data folder with copies of another one's data files.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn copy_data_from(&self, other: &Path, account: &EngineAccount) -> Result<(), EngineError> {
+        let copy = || {
+            data_files_in(other)?.iter().try_for_each(|file| {
+                let to = self.data().join(file);
+                fs::create_dir_all(to.parent().unwrap_or(&to))?;
+                fs::copy(other.join(file), to).map(drop)
+            })
+        };
+        copy().map_err(EngineError::io("copy the data files"))?;
+        account.chown_tree(&self.data())
+    }
+
+    fn data_files(&self) -> io::Result<Vec<PathBuf>> {
+        data_files_in(&self.data())
+    }
+
     /// Disposes of the data, and removes the rest of the folder and its socket. No server may run on it.
     ///
     /// # Errors
     /// [`EngineError::Io`].
     pub fn remove_all(&self, disposal: &Disposal) -> Result<(), EngineError> {
         let failed = || EngineError::io(format!("remove {}", self.root().display()));
+        self.release_data(disposal)?;
         // A cache that persists nothing leaves nothing to keep.
         if fs::read_dir(self.data()).is_ok_and(|mut files| files.next().is_some()) {
             disposal.remove(&self.data()).map_err(failed())?;
@@ -202,6 +288,19 @@ impl RedisPaths {
         }
         durable::remove_tree(self.root()).map_err(failed())
     }
+}
+
+/// The saved keys and the append-only files in a folder, relative to it. The server owns that folder, so links are passed over.
+fn data_files_in(data: &Path) -> io::Result<Vec<PathBuf>> {
+    let kind = |name: &Path| fs::symlink_metadata(data.join(name)).map(|it| it.file_type());
+    let mut files = vec![PathBuf::from(SAVE_FILE)];
+    if kind(Path::new(LOG_FOLDER)).is_ok_and(|it| it.is_dir()) {
+        for entry in fs::read_dir(data.join(LOG_FOLDER))? {
+            files.push(Path::new(LOG_FOLDER).join(entry?.file_name()));
+        }
+    }
+    files.retain(|file| kind(file).is_ok_and(|it| it.is_file()));
+    Ok(files)
 }
 
 /// Deletes the temporary files of interrupted saves. Each is as large as the data and has a new name, and no server ever reads

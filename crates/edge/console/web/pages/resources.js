@@ -11,6 +11,7 @@ import { t } from "../words.js";
 import { backupsTab } from "./backups.js";
 import { changeTab } from "./change.js";
 import { connectTab } from "./connect.js";
+import { TOOL_KINDS, copiesTab } from "./copies.js";
 import { hotKeysTab } from "./hot-keys.js";
 import { insightsTab } from "./insights.js";
 import { itemsTab, partiqlTab } from "./items.js";
@@ -30,6 +31,7 @@ const TABS = {
   connect: { title: t("Connect"), draw: connectTab },
   query: { title: t("Query"), draw: queryTab, when: ({ login }) => login },
   backups: { title: t("Backups"), draw: backupsTab, when: ({ backups }) => backups },
+  copies: { title: t("Copies"), draw: copiesTab, when: (_, kind) => Object.hasOwn(TOOL_KINDS, kind) },
   change: { title: t("Change"), draw: changeTab },
   parameters: { title: t("Parameters"), draw: parametersTab, when: ({ parameterGroup }) => parameterGroup },
   monitoring: { title: t("Monitoring"), draw: monitoringTab },

@@ -9,7 +9,7 @@ use quorate_control::{Session, Stored};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster, ClusterMember};
 use quorate_rds::model::KeyLock;
 
-use super::region::{ResourceStatus, word};
+use super::region::{ResourceStatus, engine_word, word};
 
 /// The state of an Aurora Serverless instance that is paused until a client connects.
 pub(crate) const PAUSED: &str = "paused";
@@ -68,10 +68,7 @@ pub(super) fn members<'a>(
     session: &impl Fn(&NodeId) -> Option<&'a Session>,
 ) -> Vec<ResourceStatus> {
     let cluster = &stored.record;
-    let row = |(id, member): (&String, &ClusterMember)| {
-        let report = report(member, session);
-        row(stored, id, member, report)
-    };
+    let row = |(id, member): (&String, &ClusterMember)| row(stored, id, member, session);
     cluster.members.iter().map(row).collect()
 }
 
@@ -84,12 +81,14 @@ fn report<'a>(
     serde_json::from_slice(session.observed.get(&key)?).ok()
 }
 
-fn row(
+fn row<'a>(
     stored: &Stored<Cluster>,
     id: &str,
     member: &ClusterMember,
-    report: Option<AuroraMemberReport>,
+    session: &impl Fn(&NodeId) -> Option<&'a Session>,
 ) -> ResourceStatus {
+    let report = report(member, session);
+    let session = member.node.as_ref().and_then(session);
     let cluster = &stored.record;
     let writes = cluster.is_writer(id);
     let engine = report.as_ref().map(|report| report.engine);
@@ -112,7 +111,7 @@ fn row(
         } else {
             word(&member.state)
         },
-        engine: engine.map(|engine| word(&engine)),
+        engine: engine.map(|engine| engine_word(&engine, session, &member.resource_id)),
         epoch: cluster.epoch,
         // All DB instances of an Aurora cluster share one volume. So one that runs at the cluster's current epoch has every
         // acknowledged commit.

@@ -252,7 +252,9 @@ fn members<'a>(
             node: Some(node.clone()),
             zone: Some(node.zone()),
             state: word(&member.state),
-            engine: report.as_ref().map(|r| word(&r.engine)),
+            engine: report
+                .as_ref()
+                .map(|r| engine_word(&r.engine, session, &instance.resource_id)),
             epoch: topology.epoch,
             in_sync: topology.in_sync && !report.as_ref().is_some_and(|r| r.takeover.is_slow),
             lag_bytes: report.as_ref().and_then(|r| r.lag_bytes),
@@ -266,6 +268,19 @@ fn members<'a>(
         Some(multi_az::named(stored, row))
     };
     topology.members.keys().filter_map(row).collect()
+}
+
+/// The state that a SQL engine's agent has reported, unless its node warns that it makes no progress.
+pub(super) fn engine_word(
+    state: &impl Serialize,
+    session: Option<&Session>,
+    resource_id: &str,
+) -> String {
+    let subject = MemberReport::stall_subject(resource_id);
+    if session.is_some_and(|session| session.warnings().contains_key(&subject)) {
+        return String::from("stalled");
+    }
+    word(state)
 }
 
 /// The serialized name of a state.

@@ -99,6 +99,7 @@ impl Archiver<'_> {
         let table = table.ok_or(JobError::Overtaken)?.record;
         if table.status == TableStatus::Deleting
             && matches!(self.backup().kind, BackupKind::Continuous(_))
+            && self.restores_latest().await?
         {
             let last = Backup {
                 kind: BackupKind::OfDeleted,
@@ -113,6 +114,32 @@ impl Archiver<'_> {
             fix_point(catalog, &self.site.calls, self.backup()).await?;
         }
         Ok(())
+    }
+
+    /// Reads what a restore to the latest time needs, since that outlasts the table. At damage, a new base backup is due first.
+    async fn restores_latest(&mut self) -> Result<bool, JobError> {
+        let Some(last) = self.backup().chain.bases.last() else {
+            return Ok(true);
+        };
+        let (attempt, names) = (
+            last.attempt,
+            self.backup().objects_since(UnixMillis(u64::MAX)),
+        );
+        for name in names {
+            match self.site.archive()?.verify(&name.parse()?).await {
+                Err(ArchiveError::Corrupt { .. } | ArchiveError::NotFound { .. }) => {
+                    let damaged_attempt = Some(attempt);
+                    self.replace(Backup {
+                        damaged_attempt,
+                        ..self.backup().clone()
+                    })
+                    .await?;
+                    return Ok(false);
+                }
+                verified => verified?,
+            }
+        }
+        Ok(true)
     }
 
     /// The table's items and bytes.
@@ -140,9 +167,10 @@ impl Archiver<'_> {
         let backup = self.backup();
         backup.chain.bases.last().is_none_or(|last| {
             let age_ms = UnixMillis::now().millis_since(last.from.max(backup.created_at()));
-            matches!(backup.kind, BackupKind::Continuous(_))
+            let is_old = matches!(backup.kind, BackupKind::Continuous(_))
                 && backup.chain.log.end > last.log.end
-                && u128::from(age_ms) >= self.site.base_every.as_millis()
+                && u128::from(age_ms) >= self.site.base_every.as_millis();
+            is_old || Some(last.attempt) <= backup.damaged_attempt
         })
     }
 

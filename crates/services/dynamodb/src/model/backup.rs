@@ -111,6 +111,9 @@ pub struct Backup {
     /// The table's item count and size when it was deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) final_size: Option<(u64, u64)>,
+    /// The number of the last base backup that was begun before damage was found. A later one is due.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) damaged_attempt: Option<u64>,
     /// The error of the backup job's last run, if it failed.
     pub trouble: Option<String>,
 }
@@ -134,6 +137,7 @@ impl Backup {
             point_in_time: None,
             chain: Chain::default(),
             final_size: None,
+            damaged_attempt: None,
             trouble: None,
         }
     }

@@ -93,7 +93,13 @@ impl Member {
             },
         };
         let failing = self.failing.insert(failing);
-        if failing.is_notified || failing.since.elapsed() < NOTIFY_AFTER {
+        if failing.since.elapsed() < NOTIFY_AFTER {
+            return Ok(());
+        }
+        self.host
+            .unstartable
+            .send_modify(|all| drop(all.insert(self.id.clone(), failing.why.clone())));
+        if failing.is_notified {
             return Ok(());
         }
         let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
@@ -140,6 +146,9 @@ impl Member {
 
     /// Forgets earlier failures once the engine has run for a while.
     pub(crate) fn note_running(&mut self) {
+        self.host
+            .unstartable
+            .send_if_modified(|all| all.remove(&self.id).is_some());
         let runs = self.engine.as_ref().map(|engine| engine.since.elapsed());
         if runs.is_some_and(|runs| runs > STARTED_AFTER) {
             self.failing = None;

@@ -23,6 +23,8 @@ use quorate_region::EngineIssuer;
 use quorate_region::transport::Caller;
 use quorate_wire::sigv4::token::LoginCheck;
 
+use crate::agent::assignment::MemberId;
+use crate::agent::copies::CacheScrub;
 use crate::agent::driver::StepError;
 use crate::agent::memory::host_memory;
 use crate::decide::cluster::bus_port;
@@ -55,6 +57,8 @@ pub struct AgentConfig {
     pub folder: PathBuf,
     /// Whether this node runs the Redis Sentinels of its zone.
     pub sentinels: bool,
+    /// The time between two scrubs of a member's files; zero for none but those that are asked for.
+    pub scrub_every: std::time::Duration,
 }
 
 /// The Redis, Valkey and Memcached installations found on the host.
@@ -90,6 +94,11 @@ pub struct AgentHost {
     /// When a replica in this zone was last paused, to keep it from acknowledging writes of a primary that Sentinels are replacing.
     pub(crate) fenced_at: watch::Sender<Option<std::time::Instant>>,
     disk_timeline: AtomicU64,
+    pub(super) scrubs: watch::Sender<BTreeMap<MemberId, CacheScrub>>,
+    /// The members whose engines keep failing to start, with the reason.
+    pub(super) unstartable: watch::Sender<BTreeMap<MemberId, String>>,
+    /// The replicas that a damaged primary has asked to succeed it, until their next poll.
+    pub(super) successors: watch::Sender<BTreeSet<MemberId>>,
 }
 
 impl AgentHost {
@@ -119,6 +128,9 @@ impl AgentHost {
             turns: watch::Sender::default(),
             fenced_at: watch::Sender::default(),
             disk_timeline: AtomicU64::default(),
+            scrubs: watch::Sender::default(),
+            unstartable: watch::Sender::default(),
+            successors: watch::Sender::default(),
         }
     }
 

@@ -1,6 +1,7 @@
-//! Verifies a durable member's append-only files before its engine loads them (`docs/design/damage.md`).
+//! Verifies a member's files before its engine loads them (`docs/design/damage.md`).
 //!
-//! While the engine runs, `extent.json` in the member's folder records their lengths and checksums.
+//! While the engine runs, `extent.json` in the member's folder records the lengths and checksums of its append-only files, or else
+//! the time of its last save.
 
 use std::io;
 use std::path::PathBuf;
@@ -9,26 +10,33 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use quorate_control::{Stored, next_tick};
+use quorate_control::{Stored, keep_recording};
+use quorate_engines::redis::RedisPaths;
 use quorate_engines::{EngineError, blocking, durable};
-use quorate_integrity::AppendOnlyExtent;
+use quorate_integrity::{AppendOnlyExtent, damage_in_save, has_checksum, saved_at};
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
-use crate::agent::member::Member;
+use crate::agent::member::{Member, millis};
+use crate::decide::successor::{FORGOTTEN_LOST_MS, is_watched};
 use crate::events;
 use crate::model::{Cache, Shard};
 
 const FORMAT: u32 = 1;
 const RECORD_EVERY: Duration = Duration::from_secs(1);
+/// A damaged primary leaves the controller this much time to promote a replica.
+const SUCCESSOR_WAIT_MS: u64 = FORGOTTEN_LOST_MS + 30_000;
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 struct ExtentFile {
     format: u32,
     extent: AppendOnlyExtent,
+    /// Of a member without append-only files.
+    #[serde(default)]
+    saved_at: Option<u32>,
 }
 
-/// The verdict on the append-only files since the member's engine last ran.
+/// The verdict on the files since the member's engine last ran.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LogState {
     Unverified,
@@ -36,29 +44,72 @@ pub(crate) enum LogState {
     Damaged,
 }
 
-impl Member {
-    fn extent_file(&self) -> PathBuf {
-        self.root.join("extent.json")
-    }
+fn extent_file(paths: &RedisPaths) -> PathBuf {
+    paths.root().join("extent.json")
+}
 
+/// Why a server would not load all that it had written; none if it would. Blocks.
+pub(super) fn damage_in(paths: &RedisPaths) -> Option<String> {
+    let stored = std::fs::read(extent_file(paths)).ok();
+    let stored = stored.and_then(|bytes| serde_json::from_slice::<ExtentFile>(&bytes).ok());
+    match stored.filter(|it| it.format == FORMAT) {
+        Some(ExtentFile {
+            saved_at: Some(at), ..
+        }) => damage_in_save(&paths.rdb(), at),
+        Some(stored) => stored.extent.damage_in(&paths.log_folder()),
+        // Without a record, only a checksum proves anything.
+        None => (!paths.has_log() && has_checksum(&paths.rdb()))
+            .then(|| damage_in_save(&paths.rdb(), 0))
+            .flatten(),
+    }
+}
+
+/// Brings the record up to date. Blocks.
+fn record(
+    host: &AgentHost,
+    paths: &RedisPaths,
+    is_durable: bool,
+    known: ExtentFile,
+) -> io::Result<ExtentFile> {
+    let mut next = ExtentFile {
+        format: FORMAT,
+        ..ExtentFile::default()
+    };
+    if is_durable {
+        next.extent = known.extent.advanced(&paths.log_folder())?;
+    } else {
+        next.saved_at = paths
+            .rdb()
+            .exists()
+            .then(|| saved_at(&paths.rdb()))
+            .transpose()?
+            .flatten();
+        if next.saved_at.is_none() {
+            return Ok(known);
+        }
+    }
+    if next != known {
+        // The server renames a save into its place, and a replica does not sync that.
+        durable::sync_parent(&paths.rdb())?;
+        durable::write_atomically(
+            &extent_file(paths),
+            &serde_json::to_vec(&next)?,
+            0o600,
+            &host.account,
+        )?;
+    }
+    Ok(next)
+}
+
+impl Member {
     /// Marks the data as incomplete if its files are damaged. Another member's data then takes precedence.
     pub(super) async fn verify_log(&mut self, cache: &Stored<Cache>) -> Result<(), StepError> {
         if self.log_state != LogState::Unverified {
             return Ok(());
         }
-        let (file, folder) = (self.extent_file(), self.paths()?.log_folder());
-        let verify = move || {
-            // A record that is missing or damaged proves nothing.
-            let stored = std::fs::read(file)
-                .ok()
-                .and_then(|it| serde_json::from_slice::<ExtentFile>(&it).ok());
-            Ok(stored
-                .filter(|it| it.format == FORMAT)
-                .and_then(|it| it.extent.damage_in(&folder)))
-        };
-        let damage = blocking(verify)
-            .await
-            .map_err(EngineError::io("verify the append-only files"))?;
+        let paths = self.paths()?;
+        let damage = blocking(move || Ok(damage_in(&paths))).await;
+        let damage = damage.map_err(EngineError::io("verify the data files"))?;
         if let Some(why) = &damage {
             self.note_end(false, 0)?;
             let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
@@ -70,55 +121,72 @@ impl Member {
         Ok(())
     }
 
-    /// Retires damaged files before a replica starts, which its primary then fills. An engine may refuse to load them.
+    /// Whether this is a damaged primary that must not start yet: its replicas would copy what it has left.
+    pub(super) fn yields_to_replica(&self, cache: &Cache, shard: &Shard) -> bool {
+        let can_fail_over =
+            is_watched(cache, shard) || (cache.settings.cluster_mode && shard.members.len() > 1);
+        self.log_state == LogState::Damaged
+            && shard.primary == Some(self.id.member)
+            && can_fail_over
+            && millis(self.down_since) < SUCCESSOR_WAIT_MS
+    }
+
+    /// Keeps the files with which a replica starts. Damaged ones are retired at once, as an engine may refuse to load them.
     pub(super) fn prepare_log(&mut self, cache: &Cache, shard: &Shard) -> Result<(), EngineError> {
+        let paths = self.paths()?;
         let is_replica = shard
             .primary
             .is_some_and(|primary| primary != self.id.member);
-        if self.log_state == LogState::Damaged && is_replica {
-            let retired = self
-                .replaced("its append-only files were damaged")
-                .remove(&self.paths()?.log_folder());
-            retired.map_err(EngineError::io("retire the append-only files"))?;
+        if is_replica && self.log_state == LogState::Damaged {
+            paths.remove_data(&self.replaced("its files were damaged"))?;
             self.log_state = LogState::Intact;
-        } else if cache.settings.durable().is_some() {
-            return Ok(());
+        } else {
+            if is_replica {
+                paths.hold_data()?;
+            }
+            // The record holds on, unless the member changes between the two kinds of files.
+            if cache.settings.durable().is_some() == paths.has_log()
+                && self.log_state == LogState::Intact
+            {
+                return Ok(());
+            }
         }
-        durable::remove(&self.extent_file())
-            .map_err(EngineError::io("forget the append-only files"))
+        durable::remove(&extent_file(&paths)).map_err(EngineError::io("forget the data files"))
+    }
+
+    /// Retires the files with which a replica has started, once it has its primary's data.
+    pub(super) fn release_held_data(&self) -> Result<(), EngineError> {
+        let info = self.engine.as_ref().and_then(|engine| engine.info.as_ref());
+        let is_settled = info.is_some_and(|info| {
+            info.replica
+                .as_ref()
+                .is_none_or(|it| it.linked && !it.copying)
+        });
+        let paths = self.paths()?;
+        if is_settled && paths.holds_data() {
+            paths.release_data(&self.replaced("a full resynchronization replaced it"))?;
+        }
+        Ok(())
     }
 
     /// Keeps the record current while the engine that has just started runs.
-    pub(super) fn record_log(&mut self) -> Result<(), EngineError> {
-        let (file, folder) = (self.extent_file(), self.paths()?.log_folder());
-        self.recorder
-            .spawn(keep_recording(self.host.clone(), file, folder));
+    pub(super) fn record_log(&mut self, is_durable: bool) -> Result<(), EngineError> {
+        let (host, paths) = (self.host.clone(), Arc::new(self.paths()?));
+        self.recorder.spawn(async move {
+            let step = |known| {
+                let (host, paths) = (host.clone(), paths.clone());
+                blocking(move || record(&host, &paths, is_durable, known))
+            };
+            keep_recording(host.lease.polling(), RECORD_EVERY, step).await;
+        });
         Ok(())
     }
-}
 
-async fn keep_recording(host: Arc<AgentHost>, file: PathBuf, folder: PathBuf) {
-    let mut recorded = AppendOnlyExtent::default();
-    loop {
-        let (known, folder) = (recorded.clone(), folder.clone());
-        let record = async {
-            let extent = blocking(move || known.advanced(&folder)).await?;
-            if extent != recorded {
-                let stored = ExtentFile {
-                    format: FORMAT,
-                    extent,
-                };
-                let (text, file, host) = (serde_json::to_vec(&stored)?, file.clone(), host.clone());
-                blocking(move || durable::write_atomically(&file, &text, 0o600, &host.account))
-                    .await?;
-                recorded = stored.extent;
-            }
-            io::Result::Ok(())
-        };
-        // The older record stays true.
-        if let Err(error) = record.await {
-            tracing::debug!(%error, "the extent of the append-only files was not recorded");
-        }
-        next_tick(host.lease.polling().idle_period().max(RECORD_EVERY)).await;
+    /// Records the save with which an engine without append-only files has just ended.
+    pub(super) fn record_last_save(&self) -> Result<(), EngineError> {
+        let recorded = record(&self.host, &self.paths()?, false, ExtentFile::default());
+        recorded
+            .map(drop)
+            .map_err(EngineError::io("record the last save"))
     }
 }

@@ -22,6 +22,7 @@ use crate::agent::driver::StepError;
 use crate::agent::engine::{Engine, Server};
 use crate::agent::failing::{Failing, early_end, in_short};
 use crate::agent::host::AgentHost;
+use crate::agent::lacking_primary::ReplicaRequest;
 use crate::agent::log_check::LogState;
 use crate::agent::marker::Marker;
 use crate::agent::metrics::Measured;
@@ -72,7 +73,7 @@ pub(crate) struct Member {
     pub(crate) death_watch: DeathWatch,
     pub(crate) measured: Measured,
     pub(crate) log_state: LogState,
-    /// The task that records the extent of the append-only files, while a durable engine runs.
+    /// The task that records the extent of the data files, while an engine runs.
     pub(crate) recorder: JoinSet<()>,
     /// Notified when a Redis Sentinel on this host announces a new primary.
     pub(crate) turns: watch::Receiver<()>,
@@ -175,8 +176,12 @@ impl Member {
         let is_primary = shard.primary == Some(self.id.member);
         let primary = shard.primary_member().filter(|_| !is_primary);
         let primary = primary.and_then(|member| member.address);
-        self.ask(&cache.record, shard.epoch, is_primary, primary)
-            .await?;
+        let answer = self.ask(&cache.record, shard.epoch, is_primary, primary);
+        if let Err(error) = answer.await {
+            self.kill_if_hung(cache, shard, record).await?;
+            return Err(error);
+        }
+        self.accept_succession();
         let engine = self.engine.as_ref().map(|engine| EngineFacts::Runs {
             started: engine.started,
             follows: engine.role,
@@ -195,7 +200,7 @@ impl Member {
         let followed = info.is_some_and(|info| info.replicas > 0);
         self.followed_since = followed.then(|| self.followed_since.unwrap_or_else(Instant::now));
         let watched = is_watched(&cache.record, shard);
-        let marker = Marker::read(&self.root)?;
+        let marker = self.marker_or_mended(record)?;
         let is_current = |m: &Marker| m.incarnation == record.incarnation;
         let settings = &cache.record.settings;
         let moved = self.engine.as_ref().and_then(|engine| engine.moved);
@@ -249,6 +254,24 @@ impl Member {
         })
     }
 
+    /// The folder's marker. One that is lost is written anew if the record shows that this folder has served, so that its data stays.
+    fn marker_or_mended(&self, record: &MemberRecord) -> Result<Option<Marker>, EngineError> {
+        let (marker, has_served) = (
+            Marker::read(&self.root)?,
+            record.state == MemberState::Running,
+        );
+        let Some(address) = record
+            .address
+            .filter(|_| marker.is_none() && has_served && self.root.exists())
+        else {
+            return Ok(marker);
+        };
+        tracing::warn!(member = %self.id.folder(), "a member's marker is lost, and is written anew");
+        let marker =
+            Marker::new(record.incarnation, address.port()).on_disk(self.host.disk_timeline());
+        marker.write(&self.root).map(|()| Some(marker))
+    }
+
     /// Executes one reconcile step for this member.
     pub(crate) async fn perform(
         &mut self,
@@ -260,12 +283,22 @@ impl Member {
         match step {
             MemberStep::Leave => return self.leave(cache).await,
             MemberStep::Discard => {
+                // The retired files should have what was only in memory.
+                self.end_engine().await?;
                 self.discard(&self.replaced("a new member replaced it"))
                     .await?
             }
             MemberStep::Start(primary) => {
                 if let Some(why) = self.pauses(&cache.record, record)? {
                     self.send_report(shard, EngineState::Down, Some(why));
+                    return Ok(Progress::Waiting);
+                }
+                if primary.is_none() && self.yields_to_replica(&cache.record, shard) {
+                    let why = String::from("its files are damaged, and a replica may take over");
+                    self.send_report(shard, EngineState::Down, Some(why));
+                    if cache.record.settings.durable().is_none() {
+                        self.ask_replicas(shard, ReplicaRequest::Succeed).await;
+                    }
                     return Ok(Progress::Waiting);
                 }
                 let is_restart = primary.is_some() && record.state == MemberState::Running;
@@ -366,11 +399,11 @@ impl Member {
         self.host.lease.observe(&key, None);
     }
 
-    fn retired(&self) -> RetiredCopies {
+    pub(super) fn retired(&self) -> RetiredCopies {
         RetiredCopies::beside(&self.host.config.folder)
     }
 
-    fn owner(&self) -> Owner {
+    pub(super) fn owner(&self) -> Owner {
         Owner::Cache(self.id.resource_id.clone())
     }
 
@@ -378,6 +411,7 @@ impl Member {
         Disposal::Replaced {
             retired: self.retired(),
             owner: self.owner(),
+            member: self.id.folder(),
             why: why.to_owned(),
         }
     }
@@ -388,6 +422,12 @@ impl Member {
             engine.process().kill().await;
         }
         self.drop_engine();
+        self.host
+            .scrubs
+            .send_modify(|all| drop(all.remove(&self.id)));
+        self.host
+            .unstartable
+            .send_modify(|all| drop(all.remove(&self.id)));
         Ok(self.paths()?.remove_all(disposal)?)
     }
 
@@ -401,9 +441,16 @@ impl Member {
         // If the server started without some acknowledged writes, and has not resynced since, its data stays incomplete even after
         // a clean shutdown.
         let is_whole = engine.is_whole && (ended == ExitKind::Stopped || engine.durable.is_some());
-        let has_epoch = engine.has_epoch;
+        let (has_epoch, has_saved) = (
+            engine.has_epoch,
+            engine.redis().is_some() && engine.durable.is_none(),
+        );
         self.drop_engine();
-        self.note_end(is_whole, has_epoch)
+        self.note_end(is_whole, has_epoch)?;
+        if has_saved {
+            self.record_last_save()?;
+        }
+        Ok(())
     }
 
     pub(crate) fn note_end(&self, is_whole: bool, has_epoch: u64) -> Result<(), EngineError> {

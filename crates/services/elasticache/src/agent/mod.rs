@@ -6,6 +6,7 @@
 
 mod assignment;
 mod cluster;
+mod copies;
 mod death;
 mod driver;
 mod election;
@@ -13,9 +14,11 @@ mod engine;
 mod failing;
 mod front;
 mod handover;
+mod hang;
 mod host;
 mod host_faults;
 mod in_sync;
+mod lacking_primary;
 mod log_check;
 mod log_delivery;
 mod logins;
@@ -28,6 +31,7 @@ mod metrics;
 mod parameters;
 mod resharding;
 mod restore;
+mod retired_snapshot;
 mod run;
 mod sentinel;
 mod serverless;
@@ -40,8 +44,10 @@ mod user_counts;
 mod wanted;
 
 pub use assignment::member_folder;
+pub use copies::{COPY_METHOD, CacheCopy, CacheScrub};
 pub use host::{AgentConfig, AgentHost, Installs};
 pub use log_delivery::{CacheLog, CacheLogs};
+pub use retired_snapshot::RETIRED_SNAPSHOT_METHOD;
 pub use run::run_agent;
 
 /// The account of clients that ask Sentinels where primaries and replicas are.

@@ -28,15 +28,10 @@ pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
         .then(|| tokio::spawn(run_sentinels(host.clone(), stop.child_token())));
     let here = || wanted_or_here(&host);
     let member = |id: &MemberId| Some(Member::new(host.clone(), id.clone()));
-    drive_all(
-        host.catalog.view(),
-        host.lease.polling(),
-        key_of::<Cache>(""),
-        &stop,
-        here,
-        member,
-    )
-    .await;
+    tokio::select! {
+        () = drive_all(host.catalog.view(), host.lease.polling(), key_of::<Cache>(""), &stop, here, member) => {}
+        () = host.keep_scrubbing() => {}
+    }
     if let Some(task) = sentinels
         && let Err(e) = task.await
     {

@@ -43,7 +43,10 @@ pub(crate) enum Gone {
 impl AgentHost {
     /// Registers the RPC that reports whether this host has declared itself unhealthy. Its unresponsive cache servers are then
     /// frozen, not merely busy.
-    pub fn route(&self, router: &mut Router) {
+    pub fn route(self: &std::sync::Arc<Self>, router: &mut Router) {
+        super::copies::route(self, router);
+        super::lacking_primary::route(self, router);
+        super::retired_snapshot::route(self, router);
         let lease = self.lease.clone();
         router.on(IS_WITHDRAWN, move |_: Requester, (): ()| {
             std::future::ready(Ok(lease.is_withdrawn()))

@@ -17,6 +17,7 @@ use crate::agent::engine::{Engine, PRIORITY, Server, priority};
 use crate::agent::failing::in_short;
 use crate::agent::front::inner_tls;
 use crate::agent::in_sync::SyncNotes;
+use crate::agent::lacking_primary::ReplicaRequest;
 use crate::agent::marker::Marker;
 use crate::agent::member::Member;
 use crate::agent::memory::MemoryNotes;
@@ -54,6 +55,9 @@ impl Member {
         // An engine with an append-only file loses no data in a crash.
         self.note_end(is_whole && durable.is_some(), has_epoch)?;
         let leads = primary.is_none() && shard.writer() == Some(self.id.member);
+        if shard.primary == Some(self.id.member) && !is_whole {
+            self.ask_replicas(shard, ReplicaRequest::Keep).await;
+        }
         let restores = begins_with(&cache.record, record, leads);
         if let Some(name) = restores
             && !self.restore(cache, name).await?
@@ -110,8 +114,8 @@ impl Member {
             }
             other => other?,
         }
-        if durable.is_some() {
-            self.record_log()?;
+        if cache.record.kind != CacheKind::Memcached {
+            self.record_log(durable.is_some())?;
         }
         self.report_loss(cache, record, leads);
         self.report_refused(cache).await?;

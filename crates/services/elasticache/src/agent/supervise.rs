@@ -35,6 +35,7 @@ impl Member {
             }
         }
         self.note_running();
+        self.release_held_data()?;
         self.reconcile_listeners(cache).await?;
         if let Some(engine) = self
             .engine

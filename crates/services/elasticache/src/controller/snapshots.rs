@@ -137,6 +137,7 @@ pub(crate) fn plan_daily(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         taken_from: None,
         export_to: None,
         cache_created_at: Some(cache.created_at),
+        is_of_retired_copy: false,
     };
     let mut record = cache.clone();
     record.status = Status::Snapshotting;

@@ -117,5 +117,6 @@ pub(crate) fn snapshot(cache: &Cache) -> Snapshot {
         taken_from: None,
         export_to: None,
         cache_created_at: None,
+        is_of_retired_copy: false,
     }
 }

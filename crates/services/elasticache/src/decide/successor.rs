@@ -34,7 +34,7 @@ const HEAD_START_MS: u64 = 2_000;
 const HAND_OVER_LOST_MS: u64 = 3_000;
 /// How long the controller waits before it promotes a replica itself, while no Sentinel knows a replica. That happens after a whole
 /// region starts, when the primary's host may come up late. It also applies if a Sentinel knows a replica but elects none.
-const FORGOTTEN_LOST_MS: u64 = 60_000;
+pub const FORGOTTEN_LOST_MS: u64 = 60_000;
 
 /// How long the controller waits before it promotes a replica with complete data, if the primary crashed and may lack acknowledged
 /// writes. The primary's host must be up. The wait ends before the primary would restart as primary (`ELECTION_WAIT_MS`).

@@ -42,6 +42,9 @@ pub struct Snapshot {
     /// When the snapshot's source cache was created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cache_created_at: Option<UnixMillis>,
+    /// Whether it was made of a retired copy. A cache that is restored from it is protected as its source is.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_retired_copy: bool,
     /// The bucket that the snapshot is being exported to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub export_to: Option<String>,

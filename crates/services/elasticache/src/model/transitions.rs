@@ -89,6 +89,26 @@ impl Shard {
         true
     }
 
+    /// Has a member start without its data, on its own node.
+    pub fn rebuild(&mut self, number: MemberNumber, now: UnixMillis) {
+        if let Some(member) = self.members.get_mut(&number)
+            && let Some(node) = member.node.clone()
+        {
+            member.place_anew(node, now);
+            self.in_sync.replicas.remove(&number);
+        }
+    }
+
+    /// Lets a member lead with what it has, because the operator has accepted the loss of what only others have.
+    pub fn continue_from(&mut self, number: MemberNumber) {
+        if self.primary != Some(number) {
+            self.lead_unelected(number);
+        }
+        (self.takeover, self.coordinated) = (None, None);
+        self.in_sync.replicas.clear();
+        self.in_sync.version += 1;
+    }
+
     /// Marks members as leaving. Returns whether any was not already.
     pub fn dismiss(
         &mut self,

@@ -94,6 +94,7 @@ impl Region {
 
     fn run_node(&mut self, node: &NodeInfo, identity: &Identity) {
         let config = AgentConfig {
+            scrub_every: Duration::ZERO,
             node: node.id.clone(),
             engine_ip: node.address.ip(),
             endpoint_address: [127, 0, 0, 1].into(),

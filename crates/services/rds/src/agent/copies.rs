@@ -5,13 +5,13 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
-use quorate_disposal::RetiredCopy;
-use quorate_engines::{EngineError, Request};
+use quorate_engines::Request;
 use quorate_region::transport::{Requester, Router};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
+use crate::agent::member::Member;
 use crate::agent::scrub::ScrubRecord;
 
 /// The RPC method. It takes an instance's resource id and a [`CopyOrder`], and returns a [`CopyState`].
@@ -26,7 +26,7 @@ pub enum CopyOrder {
     PrepareScrub,
     /// Verify its pages now.
     Scrub,
-    /// Replace it with a fresh copy.
+    /// Replace it with a fresh copy, once its source is verified.
     Rebuild,
 }
 
@@ -47,8 +47,6 @@ pub struct CopyState {
     pub is_scrub_wanted: bool,
     /// Whether it is to be replaced.
     pub is_rebuild_wanted: bool,
-    /// The node's retired copies of the instance.
-    pub retired: Vec<RetiredCopy>,
 }
 
 pub(super) fn route(host: &Arc<AgentHost>, router: &mut Router) {
@@ -75,9 +73,10 @@ async fn answer(host: &Arc<AgentHost>, id: &str, order: CopyOrder) -> Result<Cop
     let (member, engine) = (super::run::member(host, id)?, assignment.engine());
     let (holds_data, runs) = (engine.holds_data(&member)?, host.server_of(id).is_some());
     match order {
-        CopyOrder::PrepareScrub if runs => engine.prepare_scrub(&member).await?,
+        CopyOrder::PrepareScrub if runs => engine.prepare_scrub(&member, &assignment).await?,
         CopyOrder::Scrub if runs => member.paths.ask_for(Request::Scrub, &host.account)?,
         CopyOrder::Rebuild if holds_data => {
+            verify_source(&member, &assignment).await?;
             member.paths.ask_for(Request::Rebuild, &host.account)?
         }
         _ => {}
@@ -96,11 +95,6 @@ async fn answer(host: &Arc<AgentHost>, id: &str, order: CopyOrder) -> Result<Cop
     } else {
         None
     };
-    let mut retired = host
-        .retired()
-        .list()
-        .map_err(EngineError::io("list the retired copies"))?;
-    retired.retain(|copy| copy.owner == member.owner());
     Ok(CopyState {
         now: UnixMillis::now(),
         holds_data,
@@ -109,6 +103,20 @@ async fn answer(host: &Arc<AgentHost>, id: &str, order: CopyOrder) -> Result<Cop
         scrub: member.last_scrub(),
         is_scrub_wanted: member.paths.is_asked_for(Request::Scrub),
         is_rebuild_wanted: member.paths.is_asked_for(Request::Rebuild),
-        retired,
     })
+}
+
+/// Fails unless the copy that this one would be rebuilt from was read whole, and is intact.
+async fn verify_source(member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+    let is_intact = match (member.other_copy(assignment), &assignment.source) {
+        (Some((node, id)), _) => member.is_intact_on(&node, &id).await,
+        // A source in another region cannot be asked.
+        (None, Some(source)) => source.topology.is_serving(),
+        (None, None) => false,
+    };
+    let why =
+        "the copy that it would be made from does not serve, or is damaged, so nothing was changed";
+    is_intact
+        .then_some(())
+        .ok_or_else(|| StepError::Host(why.to_owned()))
 }

@@ -1,11 +1,22 @@
 //! Why a member's data may go, as the gate for such steps wants to know it (`docs/design/damage.md`).
 
+use quorate_control::View;
 use quorate_disposal::{Disposal, Owner};
 use quorate_engines::EngineError;
 
 use crate::agent::member::Member;
+use crate::model::{Instance, Status};
 
 pub(super) const FRESH_COPY: &str = "a fresh copy replaced it";
+
+/// Whether the owner of a retired copy is an instance that has failed. The copy may then be the best that is left.
+#[must_use]
+pub fn has_failed(catalog: &View, owner: &Owner) -> bool {
+    let is_failed = |it: &Instance| {
+        matches!(owner, Owner::Instance(id) if *id == it.resource_id) && it.status == Status::Failed
+    };
+    !matches!(catalog.find(is_failed), Ok(None))
+}
 
 impl Member {
     pub(super) fn owner(&self) -> Owner {
@@ -17,6 +28,7 @@ impl Member {
         Disposal::Replaced {
             retired: self.host.retired(),
             owner: self.owner(),
+            member: self.resource_id.clone(),
             why: why.into(),
         }
     }
@@ -37,7 +49,9 @@ impl Member {
             let space = self.paths.require_space();
             matches!(space, Err(EngineError::NoSpaceBeside { .. }))
         };
-        let made = self.host.retired().give_way(lacks_space);
+        let made = self.host.retired().give_way(lacks_space, |owner| {
+            has_failed(self.host.catalog.view(), owner)
+        });
         made.map_err(EngineError::io("remove retired copies"))
     }
 }

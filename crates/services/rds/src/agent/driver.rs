@@ -168,6 +168,7 @@ impl Driven for Member {
             engine.server.process().kill().await;
         }
         self.drop_engine();
+        self.record_last_checkpoint().await;
     }
 }
 

@@ -2,7 +2,7 @@
 //! rest of the agent calls only these.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -13,7 +13,7 @@ use quorate_engines::{
     Checksums, Comparison, EngineAccount, EngineError, LogPlace, MemberPaths, SettingInfo,
     SqlServer, UpgradeTool,
 };
-use quorate_integrity::{BadPage, LogScan, PageFormat};
+use quorate_integrity::{BadPage, ExtentCheck, LogScan, PageFormat};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
@@ -66,6 +66,25 @@ pub(crate) trait InstanceEngine: Sync {
     /// Whether a standby's files lack log that it had received, and that crash recovery does not read.
     async fn lacks_received_log(&self, member: &Member) -> Result<bool, StepError>;
 
+    /// Records what the last checkpoint has made durable, unless that is the one at `recorded`. Returns the one on record.
+    async fn record_checkpoint(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        recorded: Option<u64>,
+    ) -> Result<Option<u64>, StepError>;
+
+    /// The files that lack something of that record.
+    async fn lost_files(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        check: ExtentCheck,
+    ) -> Result<Vec<BadPage>, StepError>;
+
+    /// The major version of a data folder; none if the folder holds no whole database. Blocks.
+    fn major_version_of(&self, data: &Path) -> Result<Option<String>, EngineError>;
+
     /// Writes the archived log from the position `from` on into the member's own log. False if that cannot be done.
     async fn mend_log(
         &self,
@@ -92,7 +111,11 @@ pub(crate) trait InstanceEngine: Sync {
     ) -> Result<Vec<BadPage>, StepError>;
 
     /// Has a running member write its changed pages, if [`InstanceEngine::lost_pages`] can then judge more of them.
-    async fn prepare_scrub(&self, member: &Member) -> Result<(), StepError>;
+    async fn prepare_scrub(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError>;
 
     /// The end of the WAL or binlog in the member's data folder, as far as `scan` has found it intact; none if it cannot be
     /// determined from the files.

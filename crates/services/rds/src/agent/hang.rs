@@ -10,43 +10,56 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn};
-use quorate_engines::SqlServer;
+use quorate_engines::{SqlServer, WalPosition};
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
 use crate::clusters::model::{Cluster, MemberDesired};
 use crate::decide::hang::{HangFacts, PROBE_EVERY, is_hung, is_stalled};
 use crate::events::instance_event;
-use crate::model::{Desired, EventCategory, Instance, MemberState, Order};
+use crate::model::{Desired, EventCategory, Instance, MemberReport, MemberState, Order};
+
+/// A node warns of an engine from this many probes on, and its resource then counts as taking no writes.
+const STALLS_TO_WARN: u32 = 2;
+
+/// An engine's record of probes.
+#[derive(Clone, Copy, Default)]
+struct ProbeHistory {
+    process: Option<u32>,
+    /// The number of probes in a row that found it stalled.
+    stalls: u32,
+    /// Where its replay stood at the last probe, if it had more to do.
+    replay_at: Option<WalPosition>,
+}
 
 /// Watches the engines until the future is dropped.
 pub(super) async fn watch_engines(host: &Arc<AgentHost>) {
-    // The number of probes in a row that found an engine stalled, by its process.
-    let mut stalls: BTreeMap<Option<u32>, u32> = BTreeMap::new();
+    let mut histories: BTreeMap<String, ProbeHistory> = BTreeMap::new();
     loop {
         let next = Instant::now() + PROBE_EVERY;
-        let servers = host.servers().clone();
-        let probes = servers
-            .iter()
-            .map(|(id, server)| probe(host, id, server.as_ref()));
-        let found = join_all(probes).await;
-        let before = std::mem::take(&mut stalls);
-        for ((resource, server), found) in servers.iter().zip(found) {
-            let process = server.process();
-            match found {
-                Ok(Some((name, facts))) if is_stalled(facts) && !process.is_paused() => {
-                    let count = before.get(&process.pid()).map_or(1, |count| count + 1);
-                    if is_hung(facts, count) {
-                        tracing::warn!(resource, ?facts, "a hung engine is killed");
-                        process.kill_as_hung();
-                        tokio::spawn(report(host.clone(), name));
-                    } else {
-                        stalls.insert(process.pid(), count);
-                    }
-                }
-                Ok(_) => {}
-                Err(error) => tracing::debug!(resource, %error, "an engine was not probed"),
-            }
+        let (servers, before) = (host.servers().clone(), std::mem::take(&mut histories));
+        let probes = servers.iter().map(async |(id, server)| {
+            let known = before
+                .get(id)
+                .filter(|it| it.process == server.process().pid());
+            (
+                id.clone(),
+                watch(
+                    host,
+                    id,
+                    server.as_ref(),
+                    known.copied().unwrap_or_default(),
+                )
+                .await,
+            )
+        });
+        histories.extend(join_all(probes).await);
+        for id in before.keys().chain(histories.keys()) {
+            let is_stalled = histories
+                .get(id)
+                .is_some_and(|it| it.stalls >= STALLS_TO_WARN);
+            let warning = is_stalled.then(|| format!("The engine of {id} makes no progress."));
+            host.lease.warn(&MemberReport::stall_subject(id), warning);
         }
         // An engine's last reference ends its processes.
         drop(servers);
@@ -54,19 +67,74 @@ pub(super) async fn watch_engines(host: &Arc<AgentHost>) {
     }
 }
 
+async fn watch(
+    host: &Arc<AgentHost>,
+    id: &str,
+    server: &dyn SqlServer,
+    known: ProbeHistory,
+) -> ProbeHistory {
+    let process = server.process();
+    let mut history = ProbeHistory {
+        process: process.pid(),
+        stalls: 0,
+        replay_at: None,
+    };
+    let replay = async {
+        timeout(PROBE_EVERY / 2, pending_replay(host, id))
+            .await
+            .ok()
+            .flatten()
+    };
+    let (replay_at, ping) = tokio::join!(replay, timeout(PROBE_EVERY / 2, server.ping()));
+    history.replay_at = replay_at;
+    // An error is an answer too.
+    match probe(
+        host,
+        id,
+        server,
+        ping.is_ok(),
+        replay_at.is_some() && replay_at == known.replay_at,
+    )
+    .await
+    {
+        Ok(Some((name, facts))) if is_stalled(facts) && !process.is_paused() => {
+            history.stalls = known.stalls + 1;
+            if is_hung(facts, history.stalls) {
+                tracing::warn!(resource = id, ?facts, "a hung engine is killed");
+                process.kill_as_hung();
+                tokio::spawn(report(host.clone(), name));
+                history.process = None;
+            }
+        }
+        Ok(_) => {}
+        Err(error) => tracing::debug!(resource = id, %error, "an engine was not probed"),
+    }
+    history
+}
+
+/// How far a PostgreSQL has replayed, if it has whole records left and no reason to wait. One that does not answer is left to the ping.
+async fn pending_replay(host: &AgentHost, id: &str) -> Option<WalPosition> {
+    let server = host.postgres_server(id).ok()?;
+    let wal = server.flushed_wal().await.ok()?;
+    let replayed = wal.replayed.filter(|at| Some(*at) < wal.flushed)?;
+    let lag = server.follower_lag().await.ok()??;
+    (!lag.paused && lag.wait.is_none()).then_some(replayed)
+}
+
 /// The instance's name and the evidence, unless the engine simply answers.
 async fn probe(
     host: &AgentHost,
     resource_id: &str,
     server: &dyn SqlServer,
+    answers_ping: bool,
+    is_replay_stuck: bool,
 ) -> Result<Option<(String, HangFacts)>, StepError> {
-    // An error is an answer too.
-    let answers_ping = timeout(PROBE_EVERY / 2, server.ping()).await.is_ok();
-    if answers_ping && !server.process().is_stopped() {
+    if answers_ping && !is_replay_stuck && !server.process().is_stopped() {
         return Ok(None);
     }
     let facts = HangFacts {
         answers_ping,
+        is_replay_stuck,
         answers_login: timeout(PROBE_EVERY / 2, server.answers_login())
             .await
             .is_ok(),

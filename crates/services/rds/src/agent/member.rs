@@ -16,7 +16,6 @@ use crate::agent::archiver::Archiving;
 use crate::agent::certificates::Certificates;
 use crate::agent::engine::Server;
 use crate::agent::fence::forward_lease;
-use crate::agent::flushed::{record_flushed, record_received};
 use crate::agent::host::AgentHost;
 use crate::agent::mysql::Mirroring;
 use crate::agent::postgres::{Growing, Tries};
@@ -270,24 +269,17 @@ impl Member {
     }
 
     fn start_checks(&mut self, server: Server, leads: bool) {
-        if !leads {
-            let (host, server, paths) = (self.host.clone(), server.clone(), self.paths.clone());
-            self.checks
-                .spawn(async move { record_received(&host, &server, &paths).await });
-        }
-        let host = self.host.clone();
-        match self.paths.open_flushed() {
-            Ok(file) => {
-                self.checks
-                    .spawn(async move { record_flushed(&host, &server, file).await });
-            }
-            Err(error) => {
-                tracing::warn!(%error, "the flushed position is not recorded until the engine restarts")
-            }
-        }
-        let scrubbed = Member::new(self.host.clone(), &self.resource_id, self.paths.clone());
-        self.checks
-            .spawn(async move { scrubbed.keep_scrubbing().await });
+        // Opened here, so that a late write cannot bring back a position that was forgotten.
+        let flushed = self.paths.open_flushed().inspect_err(|error| {
+            tracing::warn!(%error, "the flushed position is not recorded until the engine restarts");
+        });
+        let checked = Member::new(self.host.clone(), &self.resource_id, self.paths.clone());
+        self.checks.spawn(async move {
+            tokio::join!(
+                checked.keep_records(&server, flushed.ok(), leads),
+                checked.keep_scrubbing()
+            );
+        });
     }
 
     /// Clears the member's state that belongs to its database server, after that server has exited.

@@ -25,6 +25,7 @@ impl AgentHost {
         crate::agent::reports::route(self, router);
         crate::agent::log_check::route(self, router);
         crate::agent::copies::route(self, router);
+        crate::agent::retired_snapshot::route(self, router);
         crate::agent::scrub::route(self, router);
         crate::agent::postgres::route_page_versions(self, router);
     }

@@ -12,8 +12,8 @@ use tokio::time::{Instant, sleep};
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{Work, next_tick};
-use quorate_engines::{EngineError, Request, blocking, durable, millis};
-use quorate_integrity::{ScrubReport, Scrubber};
+use quorate_engines::{EngineError, MemberRole, Request, blocking, durable, millis};
+use quorate_integrity::{BadPage, ExtentCheck, ScrubReport, Scrubber};
 use quorate_region::transport::{Requester, Router};
 
 use crate::agent::assignment::Assignment;
@@ -24,9 +24,11 @@ use crate::agent::member::Member;
 use crate::model::{EventCategory, Role, reported_name};
 
 const VERIFY_METHOD: &str = "rds.verify-copy";
+const LENGTHS_METHOD: &str = "rds.verify-lengths";
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
+const LENGTHS_TIMEOUT: Duration = Duration::from_secs(2);
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
-const ROUTINE_BYTES_PER_S: u64 = 32 << 20;
+pub(super) const ROUTINE_BYTES_PER_S: u64 = 32 << 20;
 /// The rate of a scrub that somebody waits for.
 const URGENT_BYTES_PER_S: u64 = 256 << 20;
 /// No routine scrub begins this soon after an engine's start.
@@ -46,9 +48,16 @@ pub struct ScrubRecord {
     pub report: ScrubReport,
 }
 
-/// Registers the RPC with which a damaged copy asks whether this node's copy is intact.
+/// Registers the RPCs with which another copy asks whether this node's copy is intact.
 pub(super) fn route(host: &Arc<AgentHost>, router: &mut Router) {
-    let host = host.clone();
+    let (host, other) = (host.clone(), host.clone());
+    router.on(LENGTHS_METHOD, move |_: Requester, id: String| {
+        let host = other.clone();
+        async move {
+            let verified = async { super::run::member(&host, &id)?.known_damage().await };
+            verified.await.map_err(|error| error.to_string())
+        }
+    });
     router.on(VERIFY_METHOD, move |_: Requester, id: String| {
         let host = host.clone();
         async move {
@@ -59,7 +68,7 @@ pub(super) fn route(host: &Arc<AgentHost>, router: &mut Router) {
     });
 }
 
-async fn is_intact(host: &Arc<AgentHost>, id: &str) -> Result<bool, StepError> {
+pub(super) async fn is_intact(host: &Arc<AgentHost>, id: &str) -> Result<bool, StepError> {
     let member = super::run::member(host, id)?;
     let is_damaged = member
         .last_scrub()
@@ -100,7 +109,10 @@ impl Member {
             let round = async {
                 self.scrub_if_due(&mut last, started).await?;
                 match last.as_mut().filter(|last| !last.report.bad.is_empty()) {
-                    None => warning.set(None),
+                    None => {
+                        warning.set(None);
+                        self.keep_if_promoted()?;
+                    }
                     Some(last) if Instant::now() >= retry_at => {
                         let began = Instant::now();
                         warning.set(self.replace_if_damaged(last).await?);
@@ -119,6 +131,18 @@ impl Member {
             }
             next_tick(self.host.lease.polling().idle_period().max(POLL_EVERY)).await;
         }
+    }
+
+    /// Drops the operator's order to rebuild an intact copy that has become the primary since.
+    fn keep_if_promoted(&self) -> Result<(), StepError> {
+        if self.paths.is_asked_for(Request::Rebuild)
+            && self
+                .marker()?
+                .is_some_and(|it| it.role == MemberRole::Primary)
+        {
+            self.paths.withdraw(Request::Rebuild)?;
+        }
+        Ok(())
     }
 
     async fn scrub_if_due(
@@ -171,15 +195,7 @@ impl Member {
         let assignment = self.assignment()?;
         let is_replaceable = match self.other_copy(&assignment) {
             Some(_) if self.paths.is_asked_for(Request::Rebuild) => true,
-            Some((node, id)) => {
-                let answer = self
-                    .host
-                    .call(&node, VERIFY_METHOD, &id, VERIFY_TIMEOUT)
-                    .await;
-                answer
-                    .inspect_err(|error| tracing::warn!(%error, "the other copy was not verified"))
-                    .unwrap_or(false)
-            }
+            Some((node, id)) => self.is_intact_on(&node, &id).await,
             // A source in another region cannot be asked. The data stays until its fresh copy is complete.
             None => assignment.instance().source.is_some(),
         };
@@ -193,6 +209,45 @@ impl Member {
         Ok(Some(format!(
             "The copy of {name} is damaged: {bad}. {remedy}."
         )))
+    }
+
+    /// Has a node read its copy of an instance whole.
+    pub(super) async fn is_intact_on(&self, node: &NodeId, id: &String) -> bool {
+        let answer = self
+            .host
+            .call(node, VERIFY_METHOD, id, VERIFY_TIMEOUT)
+            .await;
+        answer
+            .inspect_err(|error| tracing::warn!(%error, "the other copy was not verified"))
+            .unwrap_or(false)
+    }
+
+    /// The damage that shows without reading all pages. A scrub then follows.
+    pub(super) async fn known_damage(&self) -> Result<Option<BadPage>, StepError> {
+        if let Some(bad) = self
+            .last_scrub()
+            .and_then(|it| it.report.bad.into_iter().next())
+        {
+            return Ok(Some(bad));
+        }
+        let lost = self
+            .first_lost_file(&self.assignment()?, ExtentCheck::Lengths)
+            .await;
+        if lost.is_some() {
+            self.paths.ask_for(Request::Scrub, &self.host.account)?;
+        }
+        Ok(lost)
+    }
+
+    /// Whether another node's copy has no such damage.
+    pub(super) async fn seems_intact_on(&self, node: &NodeId) -> bool {
+        let answer = self.host.call::<_, Option<BadPage>>(
+            node,
+            LENGTHS_METHOD,
+            &self.resource_id,
+            LENGTHS_TIMEOUT,
+        );
+        matches!(answer.await, Ok(None))
     }
 
     /// The node and the resource id of the copy that this one would be rebuilt from.
@@ -297,7 +352,7 @@ impl Member {
         .map_err(EngineError::io("record the scrub"))
     }
 
-    fn assignment(&self) -> Result<Assignment, StepError> {
+    pub(super) fn assignment(&self) -> Result<Assignment, StepError> {
         Assignment::at(&self.host.catalog, &self.resource_id)?
             .ok_or_else(|| StepError::Host(String::from("the DB instance no longer exists")))
     }

@@ -9,10 +9,12 @@ use quorate_backup::{LogChain, PieceError, open_chain};
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, NodeRecord, Stored, Txn, Work, retry};
 use quorate_engines::EngineError;
+use quorate_integrity::PageFault;
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::member::Member;
+use crate::agent::scrub::is_intact;
 use crate::agent::taking::{Attempt, Format, Taken, Wanted};
 use crate::events::{instance_snapshot_event, with_backup_event};
 use crate::model::{
@@ -40,6 +42,8 @@ pub(crate) enum SnapshotError {
     Misplaced(ObjectName),
     #[error("no archive is configured on node {0}")]
     NoArchive(String),
+    #[error("the copy is damaged: {0}")]
+    Damaged(String),
     #[error("the attempt ended: {0}")]
     Ended(#[from] tokio::task::JoinError),
 }
@@ -48,8 +52,9 @@ impl SnapshotError {
     /// Whether the engine's tool, or our own check, has met a bad page.
     fn names_damage(&self) -> bool {
         let text = self.to_string().to_lowercase();
-        matches!(self, SnapshotError::Engine(_))
-            && (text.contains("checksum") || text.contains("corrupt"))
+        matches!(self, SnapshotError::Damaged(_))
+            || (matches!(self, SnapshotError::Engine(_))
+                && (text.contains("checksum") || text.contains("corrupt")))
     }
 }
 
@@ -112,7 +117,7 @@ impl Member {
             return Ok(());
         };
         let resource_id = next.record.resource_id.clone();
-        match self.begin_taking(assignment, &next.record).await {
+        match self.begin_taking(assignment, &next).await {
             Ok(task) => {
                 tracing::info!(instance = %assignment.id(), snapshot = %next.id, "a snapshot is taken");
                 let id = next.id;
@@ -130,8 +135,12 @@ impl Member {
     async fn begin_taking(
         &self,
         assignment: &Assignment,
-        snapshot: &Snapshot,
+        stored: &Stored<Snapshot>,
     ) -> Result<JoinHandle<Result<Taken, SnapshotError>>, SnapshotError> {
+        let (snapshot, is_last) = (
+            &stored.record,
+            assignment.instance().final_snapshot.as_ref() == Some(&stored.id),
+        );
         let archive = self.archive()?;
         let in_packs = self.all_nodes(|host| host.reads_packs)?;
         let server = self.engine.as_ref().map(|engine| engine.server.clone());
@@ -154,12 +163,16 @@ impl Member {
             snapshot,
             place: &image,
             streams,
+            is_last,
             archived: backup.end.as_ref(),
         };
         let source = server.snapshot_source(self, assignment, wanted).await?;
-        // Share no data with earlier snapshots after a failed trial restore: they may be damaged.
+        // Share no data with snapshots from before a failed trial restore, or from before damage was found.
         let is_suspect = backup.trial.is_some_and(|trial| trial.failure.is_some());
-        let earlier = self.newest_in_packs()?.filter(|_| !is_suspect);
+        let suspect_since = backup.suspect.map(|suspect| suspect.since);
+        let earlier = self
+            .newest_in_packs()?
+            .filter(|earlier| !is_suspect && earlier.complete_at >= suspect_since);
         let attempt = Attempt {
             place: image,
             archive,
@@ -169,14 +182,40 @@ impl Member {
             } else {
                 Format::OneObject
             },
+            verifies_shared: !snapshot.automated,
             log_from,
         };
         let done = self.grown.clone();
+        let own = Member::new(self.host.clone(), &self.resource_id, self.paths.clone());
         Ok(tokio::spawn(async move {
-            let taken = source.take(&attempt).await;
+            let taken = async {
+                own.refuse_damage(is_last).await?;
+                source.take(&attempt).await
+            };
+            let taken = taken.await;
             done.notify_one();
             taken
         }))
+    }
+
+    /// Fails if this copy has lost something that no checksum shows. Before the last snapshot, all of it is compared with the standby.
+    async fn refuse_damage(&self, is_last: bool) -> Result<(), SnapshotError> {
+        if let Some(bad) = self
+            .known_damage()
+            .await
+            .map_err(not_set_up)?
+            .filter(|bad| bad.fault != PageFault::Unopenable)
+        {
+            return Err(SnapshotError::Damaged(bad.to_string()));
+        }
+        if is_last
+            && !is_intact(&self.host, &self.resource_id)
+                .await
+                .map_err(not_set_up)?
+        {
+            return Err(SnapshotError::Damaged(String::from("see `quorate scrub`")));
+        }
+        Ok(())
     }
 
     /// Whether every node of the region has reported that it reads a snapshot format. An older node would remove data files

@@ -3,16 +3,19 @@
 //! It is too late afterwards: recovery ends at the first bad record, and the engine then writes new log over the rest.
 
 use quorate_engines::Request;
+use quorate_integrity::{BadPage, ExtentCheck};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::decide::member::{MemberFacts, MemberStep};
-use crate::decide::shortfall::{RecoveryFacts, decide_shortfall, is_mended_from_archive};
+use crate::decide::shortfall::{
+    RecoveryFacts, Shortfall, decide_shortfall, is_mended_from_archive,
+};
 use crate::model::{Behind, EventCategory};
 
 impl Member {
-    /// Verifies the log if `step` would start an engine on it. Returns true if the copy is short, and the step must not be taken.
+    /// Verifies the log and the files if `step` would start an engine on it. Returns true if the copy is short, and the step must not be taken.
     pub(super) async fn recovers_short(
         &self,
         assignment: &Assignment,
@@ -29,27 +32,58 @@ impl Member {
         if !starts || self.engine.is_some() || self.starts.rests(assignment) {
             return Ok(false);
         }
-        let found = self.recovery_facts(assignment, facts, step).await;
-        let Some(mut shortfall) = decide_shortfall(found) else {
-            return Ok(false);
+        let why = match self.log_shortfall(assignment, facts, step).await? {
+            Some(shortfall) => Some(shortfall.to_string()),
+            None => self
+                .first_lost_file(assignment, ExtentCheck::Pages)
+                .await
+                .map(|bad| bad.to_string()),
         };
-        if is_mended_from_archive(found) && self.mend_log(assignment, found).await? {
-            match decide_shortfall(self.recovery_facts(assignment, facts, step).await) {
-                Some(left) => shortfall = left,
-                None => {
-                    let zone = self.host.config.node.zone();
-                    let message = format!(
-                        "The copy in {zone} was damaged, and is mended from the archive: {shortfall}"
-                    );
-                    let event =
-                        assignment.emit_event(&self.host, &message, EventCategory::Recovery);
-                    return event.await.map(|()| false);
-                }
-            }
+        if let Some(why) = &why {
+            self.give_up_copy(assignment, facts.is_replica, why).await?;
         }
-        self.give_up_copy(assignment, facts.is_replica, &shortfall.to_string())
-            .await?;
-        Ok(true)
+        Ok(why.is_some())
+    }
+
+    /// A check that fails proves nothing: the engine then fails on that file, or does without it.
+    pub(super) async fn first_lost_file(
+        &self,
+        assignment: &Assignment,
+        check: ExtentCheck,
+    ) -> Option<BadPage> {
+        let lost = assignment
+            .engine()
+            .lost_files(self, assignment, check)
+            .await;
+        let lost = lost.inspect_err(|error| tracing::warn!(instance = %assignment.id(), %error, "a copy's files were not verified"));
+        lost.ok()?.into_iter().next()
+    }
+
+    /// Why the log would recover short, unless the archive mends it.
+    async fn log_shortfall(
+        &self,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+        step: &MemberStep,
+    ) -> Result<Option<Shortfall>, StepError> {
+        let found = self.recovery_facts(assignment, facts, step).await;
+        let Some(shortfall) = decide_shortfall(found) else {
+            return Ok(None);
+        };
+        if !is_mended_from_archive(found) || !self.mend_log(assignment, found).await? {
+            return Ok(Some(shortfall));
+        }
+        let left = decide_shortfall(self.recovery_facts(assignment, facts, step).await);
+        if left.is_none() {
+            let zone = self.host.config.node.zone();
+            let message = format!(
+                "The copy in {zone} was damaged, and is mended from the archive: {shortfall}"
+            );
+            assignment
+                .emit_event(&self.host, &message, EventCategory::Recovery)
+                .await?;
+        }
+        Ok(left)
     }
 
     async fn recovery_facts(

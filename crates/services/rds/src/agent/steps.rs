@@ -160,6 +160,9 @@ impl Member {
             StopMode::Fast
         };
         self.end_engine(mode).await;
+        if facts.desired == Desired::Stopped {
+            self.record_last_checkpoint().await;
+        }
         self.note_stopped(assignment, facts).await
     }
 

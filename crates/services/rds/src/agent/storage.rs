@@ -234,6 +234,9 @@ impl Member {
             grown_bytes: self.data.grown_bytes,
             reads_only: leader.map_or(self.data.reads_only(), |engine| engine.reads_only),
             is_damaged: self.paths.is_asked_for(Request::Rebuild),
+            has_bad_pages: self
+                .last_scrub()
+                .is_some_and(|it| !it.report.bad.is_empty()),
         }
     }
 }

@@ -31,6 +31,8 @@ pub(crate) struct Wanted<'a> {
     pub(crate) place: &'a MemberPaths,
     /// Whether the snapshot streams to the archive, without a copy on the node's disk.
     pub(crate) streams: bool,
+    /// Whether the instance is deleted or stopped after it.
+    pub(crate) is_last: bool,
     /// The position up to which the instance's WAL or binlog is archived, if any is.
     pub(crate) archived: Option<&'a LogPlace>,
 }
@@ -51,6 +53,8 @@ pub(crate) struct Attempt {
     /// The prefix of the names of this snapshot attempt's objects in the archive.
     pub(super) stem: String,
     pub(super) format: Format,
+    /// Whether packs are read before they are shared. A trial restore does that for automated snapshots.
+    pub(super) verifies_shared: bool,
     pub(super) log_from: Option<LogOffset>,
 }
 
@@ -102,8 +106,15 @@ impl Attempt {
             Format::Packs { earlier } => earlier.as_ref(),
             Format::OneObject => None,
         };
-        let stored =
-            async { Ok(packs::store_packs(&self.archive, &self.stem, earlier, fill).await?) };
+        let stored = async {
+            Ok(packs::store_packs(
+                &self.archive,
+                &self.stem,
+                earlier.map(|it| (it, self.verifies_shared)),
+                fill,
+            )
+            .await?)
+        };
         // Poll the data copy first: if it fails, its error is more informative than that of the upload that it has cut short.
         let (complete_at, manifest) = tokio::try_join!(biased; copied, stored)?;
         let name = packs::store_manifest(&self.archive, &self.stem, &manifest).await?;

@@ -23,11 +23,22 @@ pub(super) fn plan_second(world: &World, stored: &Stored<Instance>) -> Option<Pl
     let second = topology.second.as_ref();
     let first = topology.standby().map(|(node, _)| node);
     let replaced = world.config.standby_replace_after_ms;
+    let is_damaged = |node: Option<&NodeId>| {
+        Some(
+            world
+                .report(node?, &instance.resource_id)?
+                .data
+                .has_bad_pages,
+        )
+    };
+    let is_only_second_intact = [topology.primary.as_ref(), first, second].map(is_damaged)
+        == [Some(true), Some(true), Some(false)];
     let step = decide_second(&SecondFacts {
         topology,
         first_alive: first.is_some_and(|first| roster.is_alive(first)),
         second_alive: second.is_some_and(|second| roster.is_alive(second)),
-        is_next: instance.order == Some(Order::RebootWithFailover) && awaits_exchange(instance),
+        is_next: is_only_second_intact
+            || (instance.order == Some(Order::RebootWithFailover) && awaits_exchange(instance)),
         second_moves: second.is_some_and(|s| roster.leaves(s) || roster.away_ms(s) >= replaced),
     });
     let version = &instance.settings.engine_version;

@@ -17,6 +17,8 @@ pub struct HangFacts {
     pub answers_ping: bool,
     /// Whether a new connection got any answer, a refusal included.
     pub answers_login: bool,
+    /// Whether a follower has whole records to replay, waits for nothing, and has replayed none since the last probe.
+    pub is_replay_stuck: bool,
     /// The states of the engine's threads.
     pub vitals: Vitals,
     /// Whether the engine's files are on a volume, which it may have to wait for without being at fault.
@@ -32,6 +34,9 @@ pub struct HangFacts {
 pub fn is_stalled(facts: HangFacts) -> bool {
     let sleeps = !facts.answers_login && !facts.vitals.is_working && !facts.is_on_volume;
     facts.vitals.is_main_stopped
+        || (facts.is_replay_stuck
+            && !facts.is_on_volume
+            && (facts.vitals.is_any_stopped || !facts.vitals.is_working))
         || (!facts.answers_ping && (facts.vitals.is_any_stopped || facts.is_to_end || sleeps))
 }
 
@@ -54,7 +59,19 @@ mod tests {
     #[test]
     fn silence_is_a_stall_only_without_a_reason_for_it() {
         type Change = fn(&mut HangFacts);
-        let cases: [(&str, Change, bool); 8] = [
+        let cases: [(&str, Change, bool); 10] = [
+            (
+                "a replay that sleeps",
+                |it| (it.answers_ping, it.is_replay_stuck) = (true, true),
+                true,
+            ),
+            (
+                "a replay that works on one record",
+                |it| {
+                    (it.answers_ping, it.is_replay_stuck, it.vitals.is_working) = (true, true, true)
+                },
+                false,
+            ),
             ("a deadlock", |_| {}, true),
             (
                 "a lock queue, or no free connection",

@@ -14,7 +14,7 @@ pub struct SecondFacts<'a> {
     pub first_alive: bool,
     /// Whether the asynchronous second standby's node is alive (renews its session).
     pub second_alive: bool,
-    /// Whether a user has ordered a failover to the second standby.
+    /// Whether the second standby is to lead next: a user has ordered that, or it has the only intact copy.
     pub is_next: bool,
     /// Whether the asynchronous second standby's node is being decommissioned, or has been unreachable for long.
     pub second_moves: bool,

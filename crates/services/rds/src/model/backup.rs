@@ -58,7 +58,7 @@ pub struct InstanceBackup {
     pub suspect: Option<SuspectLog>,
 }
 
-/// A finding that the log does not reproduce the primary's data, made by a trial restore or by a standby that stopped at it.
+/// A finding that the log does not reproduce the primary's data, made by a trial restore, a scrub, or a standby that stopped at it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuspectLog {
     /// When the log was found to be faulty. Later restores need a snapshot from after this.

@@ -56,6 +56,9 @@ pub struct DataReport {
     /// Whether the data is to be replaced by a fresh copy, as a scrub has found it damaged.
     #[serde(default)]
     pub is_damaged: bool,
+    /// Whether the last scrub has found damage, also if no copy can replace this one yet.
+    #[serde(default)]
+    pub has_bad_pages: bool,
 }
 
 /// The state of a member's engine.
@@ -79,5 +82,11 @@ impl MemberReport {
     #[must_use]
     pub fn key(resource_id: &str) -> String {
         format!("rds/{resource_id}")
+    }
+
+    /// The subject under which a node warns of an engine that makes no progress.
+    #[must_use]
+    pub fn stall_subject(resource_id: &str) -> String {
+        format!("stall of {resource_id}")
     }
 }

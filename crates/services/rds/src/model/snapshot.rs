@@ -47,6 +47,9 @@ pub struct Snapshot {
     pub object: Option<SnapshotObject>,
     /// The ARN of the snapshot that this one was copied from, if it is a copy.
     pub copied_from: Option<String>,
+    /// Whether it was made of a retired copy, whose data is older than these settings.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_retired_copy: bool,
     /// The accounts that may restore this snapshot (the `restore` attribute). They are only stored.
     pub restorable_by: BTreeSet<String>,
     /// Tags.
@@ -112,6 +115,7 @@ impl Snapshot {
             failures: 0,
             object: None,
             copied_from: None,
+            is_of_retired_copy: false,
             restorable_by: BTreeSet::new(),
             tags: Vec::new(),
         }

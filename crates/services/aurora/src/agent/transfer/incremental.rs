@@ -90,15 +90,16 @@ impl AuroraHost {
     /// Plans an incremental snapshot below `prefix` if that works, and otherwise a full one.
     pub(super) async fn plan_snapshot(
         &self,
-        cluster: &str,
+        snapshot: &ClusterSnapshot,
         view: &Arc<VolumeView>,
         prefix: &str,
     ) -> Result<Plan, TransferError> {
+        let cluster = &snapshot.cluster_resource_id;
         let backup = self.base.catalog.view().read::<ClusterBackup>(cluster)?;
         let chain = backup.and_then(|backup| Some(backup.record.open_chain()?.since));
         if let Some(chain) = chain {
             match self
-                .plan_increment(cluster, view.clone(), prefix, chain)
+                .plan_increment(snapshot, view.clone(), prefix, chain)
                 .await
             {
                 Ok(Some(plan)) => return Ok(plan),
@@ -115,14 +116,15 @@ impl AuroraHost {
 
     async fn plan_increment(
         &self,
-        cluster: &str,
+        new: &ClusterSnapshot,
         view: Arc<VolumeView>,
         prefix: &str,
         chain: UnixMillis,
     ) -> Result<Option<Plan>, TransferError> {
         let archive = self.archive_or_error()?;
         let is_own = |snapshot: &ClusterSnapshot| {
-            snapshot.cluster_resource_id == cluster && snapshot.copied_from.is_none()
+            snapshot.cluster_resource_id == new.cluster_resource_id
+                && snapshot.copied_from.is_none()
         };
         let snapshots = self.base.catalog.view().select(is_own)?;
         let images = snapshots
@@ -152,6 +154,10 @@ impl AuroraHost {
             let copy = format!("{prefix}/earlier-{number:08}.pages").parse()?;
             if !archive.has_key_for(&part.object, &copy).await? {
                 return Ok(None);
+            }
+            // A user may delete the cluster on the strength of this snapshot. A trial restore reads the automated ones.
+            if !new.automated {
+                archive.verify(&part.object).await?;
             }
             archive.copy(&part.object, &copy).await?;
             part.object = copy;

@@ -56,7 +56,7 @@ impl AuroraHost {
         let prefix = format!("{folder}/{}-{:016x}", run.number, run.run);
         let mut manifest = self.describe(snapshot, &view)?;
         let (sender, mut parts) = mpsc::channel(PARTS_WAITING_MAX);
-        let plan = self.plan_snapshot(&volume.0, &view, &prefix).await?;
+        let plan = self.plan_snapshot(snapshot, &view, &prefix).await?;
         manifest.parts = plan.parts;
         let total = plan.source.pages();
         let page_bytes = manifest.page_bytes;

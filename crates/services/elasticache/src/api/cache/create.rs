@@ -13,7 +13,7 @@ use crate::api::engines::Engines;
 use crate::api::{Context, ElastiCacheError, Kind, Result, parameter_group, subnet_group, user};
 use crate::decide::endpoints::{Sights, decide_endpoints};
 use crate::model::{
-    Cache, CacheKind, Desired, Member, MemberNumber, Order, PendingChanges, Settings, Shard,
+    Auth, Cache, CacheKind, Desired, Member, MemberNumber, Order, PendingChanges, Settings, Shard,
     ShardNumber, SlotRange, Snapshot, SnapshotStatus, Status, Tag, Topology,
 };
 
@@ -67,6 +67,31 @@ impl Plan {
             // address.
             _ => Ok((reserve(context, 0)?, Some(reserve(context, 0)?))),
         }
+    }
+
+    /// Gives an opened copy the logins and the encryption of its cache. A token is known only by its hash, so no request could.
+    async fn inherit_protection(&mut self, context: &Context<'_>) -> Result<()> {
+        let source = match &self.restore_from {
+            Some(name) => context.read::<Snapshot>(name).await?,
+            None => None,
+        };
+        let Some(source) = source
+            .map(|it| it.record)
+            .filter(|it| it.is_of_retired_copy)
+        else {
+            return Ok(());
+        };
+        let (own, source) = (&mut self.settings, source.settings);
+        if own.auth == Auth::None {
+            own.auth = source.auth;
+        }
+        if !own.transit_encryption {
+            (own.transit_encryption, own.allows_plain) =
+                (source.transit_encryption, source.allows_plain);
+        }
+        own.at_rest_encryption |= source.at_rest_encryption;
+        own.kms_key = own.kms_key.take().or(source.kms_key);
+        Ok(())
     }
 
     fn cache(mut self, context: &Context<'_>, hides_config: bool) -> Result<Cache> {
@@ -147,9 +172,10 @@ pub(crate) async fn write_new(
 pub(crate) async fn write_new_telling(
     context: &Context<'_>,
     id: &str,
-    plan: Plan,
+    mut plan: Plan,
     notices: &[String],
 ) -> Result<Stored<Cache>> {
+    plan.inherit_protection(context).await?;
     let kind = match plan.kind {
         _ if plan.settings.is_serverless() => Kind::ServerlessCache,
         CacheKind::ReplicationGroup => Kind::ReplicationGroup,

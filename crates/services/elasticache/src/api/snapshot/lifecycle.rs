@@ -122,6 +122,7 @@ pub(crate) async fn intent(
         taken_from: None,
         export_to: None,
         cache_created_at: Some(cache.created_at),
+        is_of_retired_copy: false,
     };
     Ok((id, snapshot))
 }

@@ -1,21 +1,22 @@
 //! Implements the RDS agent's engine traits for MySQL and MariaDB.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use quorate_backup::LogRun;
+use quorate_base::Epoch;
 use quorate_control::Progress;
 use quorate_engines::trial::TrialBench;
 use quorate_engines::{
     Checksums, Comparison, EngineAccount, EngineError, LogPlace, MemberPaths, MemberRole,
     SettingInfo, UpgradeTool,
 };
-use quorate_integrity::{BadPage, InnodbPages, LogScan, PageFormat};
+use quorate_integrity::{BadPage, ExtentCheck, InnodbPages, LogScan, PageFormat};
 use quorate_mysql::{
     MysqlPaths, MysqlUpgradeTool, RunningMysql, admin_password, check_data, describe_mysql,
-    last_transaction, log_ends_before, scan_logs,
+    last_transaction, log_ends_before, major_version_of, scan_logs,
 };
 
 use crate::agent::assignment::Assignment;
@@ -31,6 +32,7 @@ use crate::agent::starts::{START_TIMEOUT, Start};
 use crate::agent::taking::{Source, Wanted};
 use crate::decide::member::{MemberFacts, UpstreamFacts};
 use crate::model::{LogOffset, MajorUpgrade, RestoreLog, Snapshot};
+use crate::offerings::Program;
 
 pub(crate) struct Mysql;
 
@@ -93,6 +95,29 @@ impl InstanceEngine for Mysql {
             .is_ok_and(|last| last >= received.number))
     }
 
+    async fn record_checkpoint(
+        &self,
+        _: &Member,
+        _: &Assignment,
+        _: Option<u64>,
+    ) -> Result<Option<u64>, StepError> {
+        // InnoDB keeps each file's length in its header, and refuses a table that is missing.
+        Ok(None)
+    }
+
+    async fn lost_files(
+        &self,
+        _: &Member,
+        _: &Assignment,
+        _: ExtentCheck,
+    ) -> Result<Vec<BadPage>, StepError> {
+        Ok(Vec::new())
+    }
+
+    fn major_version_of(&self, data: &Path) -> Result<Option<String>, EngineError> {
+        major_version_of(data).map_err(EngineError::io("read the binary log's version"))
+    }
+
     async fn mend_log(
         &self,
         _member: &Member,
@@ -125,7 +150,7 @@ impl InstanceEngine for Mysql {
         }
     }
 
-    async fn prepare_scrub(&self, _member: &Member) -> Result<(), StepError> {
+    async fn prepare_scrub(&self, _: &Member, _: &Assignment) -> Result<(), StepError> {
         Ok(())
     }
 
@@ -138,10 +163,17 @@ impl InstanceEngine for Mysql {
         let Some(primary) = &assignment.instance().topology.primary else {
             return Ok(None);
         };
-        let primary_id = member.mysql_server_id(assignment, primary);
-        let data = member.mysql_paths()?.data();
+        let epoch = assignment.instance().topology.epoch;
+        let id_at = |epoch| member.mysql_server_id_at(epoch, primary);
+        // MySQL numbers transactions by their server, and a promoted standby keeps its id until it restarts.
+        let earlier = (assignment.instance().program() == Program::Mysql)
+            .then(|| id_at(Epoch(epoch.0.saturating_sub(1))));
+        let (ids, data) = (
+            earlier.into_iter().chain([id_at(epoch)]),
+            member.mysql_paths()?.data(),
+        );
         Ok(Some(LogEnd(
-            read_log(move || last_transaction(&data, primary_id)).await?,
+            read_log(move || ids.map(|id| last_transaction(&data, id)).sum()).await?,
         )))
     }
 

@@ -120,7 +120,10 @@ impl Member {
     /// The server id, which differs in each epoch. Otherwise a replaced primary would skip events that it once wrote itself and
     /// has rolled back.
     pub(super) fn mysql_server_id(&self, assignment: &Assignment, node: &NodeId) -> u32 {
-        let epoch = assignment.instance().topology.epoch;
+        self.mysql_server_id_at(assignment.instance().topology.epoch, node)
+    }
+
+    pub(super) fn mysql_server_id_at(&self, epoch: quorate_base::Epoch, node: &NodeId) -> u32 {
         server_id(&format!("{}/{node}/{epoch}", self.resource_id))
     }
 

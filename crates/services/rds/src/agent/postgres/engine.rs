@@ -1,7 +1,7 @@
 //! Implements the RDS agent's engine traits for PostgreSQL.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -12,7 +12,7 @@ use quorate_engines::{
     Checksums, Comparison, DataState, EngineAccount, EngineError, LogPlace, MemberPaths,
     SettingInfo, UpgradeTool, WalPlace,
 };
-use quorate_integrity::{BadPage, LogScan, PageFormat, PostgresPages};
+use quorate_integrity::{BadPage, ExtentCheck, LogScan, PageFormat, PostgresPages};
 use quorate_postgres::{
     PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, check_data, describe_postgres,
     renew_roles, scan_wal, waits_from_start,
@@ -91,6 +91,35 @@ impl InstanceEngine for Postgres {
         Ok(false)
     }
 
+    async fn record_checkpoint(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        recorded: Option<u64>,
+    ) -> Result<Option<u64>, StepError> {
+        member.record_extent(assignment, recorded).await
+    }
+
+    async fn lost_files(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        check: ExtentCheck,
+    ) -> Result<Vec<BadPage>, StepError> {
+        member.lost_since_checkpoint(assignment, check).await
+    }
+
+    fn major_version_of(&self, data: &Path) -> Result<Option<String>, EngineError> {
+        match std::fs::read_to_string(data.join("PG_VERSION")) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+            read => Ok(Some(
+                read.map_err(EngineError::io("read PG_VERSION"))?
+                    .trim()
+                    .to_owned(),
+            )),
+        }
+    }
+
     async fn mend_log(
         &self,
         member: &Member,
@@ -117,15 +146,34 @@ impl InstanceEngine for Postgres {
         only: Option<&[PathBuf]>,
         bytes_per_s: u64,
     ) -> Result<Vec<BadPage>, StepError> {
-        member.compare_pages(assignment, only, bytes_per_s).await
+        let mut lost = member
+            .lost_since_checkpoint(assignment, ExtentCheck::Pages)
+            .await?;
+        lost.retain(|bad| only.is_none_or(|only| only.contains(&bad.file)));
+        if lost.is_empty() {
+            lost = member.compare_pages(assignment, only, bytes_per_s).await?;
+        }
+        Ok(lost)
     }
 
-    async fn prepare_scrub(&self, member: &Member) -> Result<(), StepError> {
-        Ok(member
-            .host
-            .postgres_server(&member.resource_id)?
-            .checkpoint()
-            .await?)
+    async fn prepare_scrub(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError> {
+        // A checkpoint would end the record that shows a lost file.
+        if member
+            .lost_since_checkpoint(assignment, ExtentCheck::Pages)
+            .await?
+            .is_empty()
+        {
+            member
+                .host
+                .postgres_server(&member.resource_id)?
+                .checkpoint()
+                .await?;
+        }
+        Ok(())
     }
 
     async fn log_end(

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use quorate_control::Progress;
 use quorate_engines::{EngineError, MemberRole, StopMode, WalPosition};
+use quorate_integrity::ExtentCheck;
 use quorate_postgres::{RewindOutcome, RunningPostgres, SlotRetention, SlotTakeover, scan_wal};
 use tokio::net::TcpStream;
 
@@ -303,7 +304,16 @@ impl Member {
         facts: &MemberFacts,
         server: &RunningPostgres,
     ) -> Result<(), StepError> {
-        if let Some(flushed) = self.unreplayable(assignment, server).await? {
+        let (unreplayable, lost) = tokio::join!(
+            self.unreplayable(assignment, server),
+            self.first_lost_file(assignment, ExtentCheck::Lengths)
+        );
+        if lost.is_some() && !facts.is_replica {
+            // The check before the next start finds it again, and hands back to the former primary.
+            self.kill_engine().await;
+            return Ok(());
+        }
+        if let Some(flushed) = unreplayable? {
             // The check before the next start then mends the log, or hands back to the former primary.
             self.kill_engine().await;
             let recorded = self

@@ -106,6 +106,8 @@ impl Member {
         self.make_space_for_copy()?;
         let paths = self.paths.prepare_fresh(&self.host.account)?;
         let mut upstream = self.upstream(assignment.instance(), from);
+        // The base backup streams WAL too, and the primary must not take that for its standby.
+        upstream.application_name = String::from("quorate_copy");
         if self.engine.is_some() {
             // The running engine keeps using its replication slot, so the new base backup uses a temporary slot instead.
             upstream.slot = None;

@@ -115,7 +115,7 @@ fn unreadable(error: io::Error) -> EngineError {
 }
 
 impl AgentHost {
-    pub(super) fn postgres_server(
+    pub(in crate::agent) fn postgres_server(
         &self,
         resource_id: &str,
     ) -> Result<Arc<RunningPostgres>, StepError> {

@@ -1,6 +1,7 @@
 //! PostgreSQL as the engine of a DB instance.
 
 mod aside;
+mod checkpoints;
 mod engine;
 mod follower;
 mod fresh;

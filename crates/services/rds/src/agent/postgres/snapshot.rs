@@ -38,7 +38,9 @@ impl PostgresSource {
         wanted: Wanted<'_>,
     ) -> Result<PostgresSource, SnapshotError> {
         let standby = match wanted.snapshot.failures {
-            0 => copied_standby(assignment, server, wanted.archived).await?,
+            0 if !wanted.is_last => {
+                copied_standby(member, assignment, server, wanted.archived).await?
+            }
             _ => None,
         };
         let listen = match standby {
@@ -109,13 +111,14 @@ impl Attempt {
 /// The standby to back up instead of the busy primary. It must have applied all archived WAL, because later WAL is replayed on
 /// top of the backup.
 async fn copied_standby(
+    member: &Member,
     assignment: &Assignment,
     server: &RunningPostgres,
     archived: Option<&LogPlace>,
 ) -> Result<Option<SocketAddr>, EngineError> {
     let topology = &assignment.instance().topology;
     let standby = topology.standby().filter(|_| topology.in_sync);
-    let Some((node, Some(address))) = standby.map(|(node, member)| (node, member.address)) else {
+    let Some((node, Some(address))) = standby.map(|(node, it)| (node, it.address)) else {
         return Ok(None);
     };
     let archived = match archived {
@@ -126,5 +129,5 @@ async fn copied_standby(
     let name = application_name(node);
     let has_applied =
         |peer: &ReplicationPeer| peer.application_name == name && peer.replay >= Some(archived);
-    Ok(peers.iter().any(has_applied).then_some(address))
+    Ok((peers.iter().any(has_applied) && member.seems_intact_on(node).await).then_some(address))
 }

@@ -26,8 +26,9 @@ pub(crate) async fn restore(context: &Context<'_>) -> Reply {
     let object = stored.record.object.clone().ok_or_else(missing)?;
     let instance = Instance {
         upgrade,
-        // The restored data already has the master user and its password.
-        credentials_applied: Some(settings.master_verifier.fingerprint()),
+        // The restored data already has the master user and its password. A retired copy may have one that was changed since.
+        credentials_applied: (!stored.record.is_of_retired_copy)
+            .then(|| settings.master_verifier.fingerprint()),
         restore: Some(Restore {
             snapshot: stored.id.clone(),
             object,

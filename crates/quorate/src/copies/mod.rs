@@ -1,0 +1,12 @@
+//! The operator's tools for the copies of a resource, which the command line and the console share (`docs/how-to/disasters.md`).
+
+mod cache;
+mod instance;
+mod nodes;
+mod resource;
+mod rows;
+mod stored;
+
+pub(crate) use nodes::RegionNodes;
+pub(crate) use resource::{Resource, evidence_for};
+pub(crate) use rows::{CopyRow, ScrubRow};

@@ -1,0 +1,238 @@
+//! Finds the resource that the operator names, and hands each tool to its kind.
+
+use anyhow::{Context, bail, ensure};
+
+use quorate_base::{NodeId, UnixMillis};
+use quorate_disposal::{Evidence, Owner, RetiredCopy};
+use quorate_recovery::SCRUB_METHOD;
+
+use super::cache::CacheCopies;
+use super::instance::InstanceCopies;
+use super::nodes::{ANSWER_WAIT, READ_WAIT, RegionNodes};
+use super::rows::{CopyRow, RestoreCall, ScrubRow};
+use super::stored::{StoredCopies, refilled_store};
+use crate::store_scrub::{NodeCopies, STORE_METHOD, StoreOrder};
+
+/// The longest name that every service takes.
+const NAME_CHARS_MAX: usize = 40;
+
+/// A resource with copies.
+pub(crate) struct Resource {
+    nodes: RegionNodes,
+    name: String,
+    copies: Copies,
+}
+
+enum Copies {
+    Instance(Box<InstanceCopies>),
+    Cache(Box<CacheCopies>),
+    Stored(Box<StoredCopies>),
+}
+
+impl Resource {
+    /// Takes `NAME`, or `KIND/NAME` where resources of several kinds share it.
+    pub(crate) async fn find(regions: &[RegionNodes], wanted: &str) -> anyhow::Result<Resource> {
+        let (kind, name) = wanted.split_once('/').unwrap_or(("", wanted));
+        let mut found = Vec::new();
+        for nodes in regions {
+            let lower = name.to_lowercase();
+            let instances = InstanceCopies::all(nodes)?
+                .into_iter()
+                .filter(|it| it.name() == lower);
+            let mut all = Vec::from_iter(instances.map(|it| Copies::Instance(Box::new(it))));
+            all.extend(
+                StoredCopies::all_named(nodes, name)
+                    .await?
+                    .into_iter()
+                    .map(|it| Copies::Stored(Box::new(it))),
+            );
+            let caches = CacheCopies::all(nodes)?
+                .into_iter()
+                .filter(|it| it.name() == lower);
+            all.extend(caches.map(|it| Copies::Cache(Box::new(it))));
+            found.extend(all.into_iter().map(|copies| Resource {
+                nodes: nodes.clone(),
+                name: name.to_owned(),
+                copies,
+            }));
+        }
+        found.retain(|it| kind.is_empty() || it.kind() == kind);
+        if found.len() > 1 {
+            let names = Vec::from_iter(found.iter().map(|it| format!("{}/{name}", it.kind())));
+            bail!(
+                "several resources have that name: {}. Name one so, or choose with --region",
+                names.join(", ")
+            );
+        }
+        found
+            .pop()
+            .with_context(|| format!("there is no DB instance, cluster, table or cache {wanted}"))
+    }
+
+    pub(crate) fn region(&self) -> &quorate_base::RegionName {
+        self.nodes.region.name()
+    }
+
+    fn kind(&self) -> &'static str {
+        match &self.copies {
+            Copies::Instance(it) if it.is_cluster() => "cluster",
+            Copies::Instance(_) => "instance",
+            Copies::Cache(_) => "cache",
+            Copies::Stored(it) => it.kind,
+        }
+    }
+
+    /// The retired copies on the nodes that answer.
+    async fn retired(&self) -> Vec<(&NodeId, RetiredCopy)> {
+        let owner = match &self.copies {
+            Copies::Instance(it) => it.owner(),
+            Copies::Cache(it) => it.owner(),
+            Copies::Stored(it) => it.store.owner(),
+        };
+        let mut retired = Vec::new();
+        for node in &self.nodes.alive {
+            let answer = self.nodes.call::<_, NodeCopies>(
+                node,
+                STORE_METHOD,
+                &StoreOrder::Describe,
+                ANSWER_WAIT,
+            );
+            let copies = answer.await.into_iter().flat_map(|it| it.retired);
+            retired.extend(
+                copies
+                    .filter(|copy| copy.owner == owner)
+                    .map(|copy| (node, copy)),
+            );
+        }
+        retired
+    }
+
+    /// All copies, the retired ones last.
+    pub(crate) async fn rows(&self) -> anyhow::Result<Vec<CopyRow>> {
+        let mut rows = match &self.copies {
+            Copies::Instance(it) => it.rows().await,
+            Copies::Cache(it) => it.rows().await?,
+            Copies::Stored(it) => it.rows().await,
+        };
+        rows.extend(
+            self.retired()
+                .await
+                .into_iter()
+                .map(|(node, copy)| CopyRow::retired(node, copy)),
+        );
+        Ok(rows)
+    }
+
+    /// Has all copies verified, and then the backups.
+    pub(crate) async fn scrub(&self) -> Vec<ScrubRow> {
+        let (mut rows, kind, name) = match &self.copies {
+            Copies::Instance(it) => (it.scrub().await, "instance", it.name().to_owned()),
+            Copies::Cache(it) => (it.scrub().await, "cache", it.name().to_owned()),
+            Copies::Stored(it) => (it.scrub().await, it.kind, it.name.clone()),
+        };
+        if let Some(node) = self.nodes.alive.first() {
+            let findings = self
+                .nodes
+                .call(node, SCRUB_METHOD, &(kind, name), READ_WAIT)
+                .await;
+            rows.extend(ScrubRow::of_archive(findings));
+        }
+        rows
+    }
+
+    /// Has a node's copy replaced by a fresh one. Returns a sentence for the operator.
+    pub(crate) async fn rebuild(&self, node: &NodeId) -> anyhow::Result<String> {
+        match &self.copies {
+            Copies::Instance(it) => it.rebuild(node).await?,
+            Copies::Cache(it) => it.rebuild(node).await?,
+            Copies::Stored(it) => return it.rebuild(node).await,
+        }
+        Ok(format!(
+            "The copy on {node} is rebuilt. The old one stays for a day. `quorate wait` returns when the new one is in sync."
+        ))
+    }
+
+    /// Says what would be lost if a node's copy led as it is, and with `accepts_loss` makes it lead.
+    pub(crate) async fn continue_from(
+        &self,
+        node: &NodeId,
+        accepts_loss: bool,
+    ) -> anyhow::Result<Vec<String>> {
+        let mut sentences = match &self.copies {
+            Copies::Instance(it) => it.continue_from(node, accepts_loss).await?,
+            Copies::Cache(it) => it.continue_from(node, accepts_loss).await?,
+            Copies::Stored(_) => bail!(
+                "the copies of {} share their stores with other resources, and go on from one zone together. Stop the region, and run \
+                 `quorate region survive --zone {}`: it shows what would be lost",
+                self.name,
+                node.zone()
+            ),
+        };
+        sentences.extend(accepts_loss.then(|| format!("{} continues from {node}.", self.name)));
+        Ok(sentences)
+    }
+
+    /// Has a retired copy stored as a manual snapshot. Returns the call that makes a resource of the same name from that.
+    pub(crate) async fn snapshot_retired(
+        &self,
+        id: u64,
+        name: &str,
+    ) -> anyhow::Result<RestoreCall> {
+        let is_word = |word: &str| {
+            !word.is_empty()
+                && word
+                    .chars()
+                    .all(|it| it.is_ascii_lowercase() || it.is_ascii_digit())
+        };
+        ensure!(
+            name.len() <= NAME_CHARS_MAX
+                && name.starts_with(char::is_alphabetic)
+                && name.split('-').all(is_word),
+            "the new name must begin with a letter, and have up to {NAME_CHARS_MAX} small letters, digits and single hyphens"
+        );
+        let retired = self
+            .retired()
+            .await
+            .into_iter()
+            .find(|(_, copy)| copy.at.0 == id);
+        let (node, _) = retired.with_context(|| {
+            format!(
+                "no node that answers has a retired copy {id} of {}",
+                self.name
+            )
+        })?;
+        match &self.copies {
+            Copies::Instance(it) => it.snapshot_retired(node, UnixMillis(id), name).await,
+            Copies::Cache(it) => it.snapshot_retired(node, UnixMillis(id), name).await,
+            Copies::Stored(_) => bail!(
+                "that is a node's whole store, which cannot be opened beside its successor. Restore a backup instead"
+            ),
+        }
+    }
+}
+
+/// The reason why a copy that is retired on `node` is no longer needed; none while no other copy is known to be intact.
+pub(crate) async fn evidence_for(
+    nodes: &RegionNodes,
+    node: &NodeId,
+    copy: &RetiredCopy,
+) -> anyhow::Result<Option<Evidence>> {
+    let read_at = match &copy.owner {
+        Owner::Instance(_) => match InstanceCopies::all(nodes)?
+            .iter()
+            .find(|it| it.owner() == copy.owner)
+        {
+            Some(instance) => instance.last_intact().await,
+            None => return Ok(Some(Evidence::ResourceGone)),
+        },
+        Owner::Cache(_) => match CacheCopies::all(nodes)?
+            .iter()
+            .find(|it| it.owner() == copy.owner)
+        {
+            Some(cache) => cache.last_intact().await,
+            None => return Ok(Some(Evidence::ResourceGone)),
+        },
+        Owner::Store(_) => refilled_store(nodes, node, &copy.owner).await?,
+    };
+    Ok(read_at.map(Evidence::SuccessorRead))
+}

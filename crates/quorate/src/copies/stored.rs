@@ -1,0 +1,212 @@
+//! The copies of tables, Aurora clusters and the catalog. They lie in stores that a node has one each of.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::ensure;
+
+use quorate_base::{NodeId, UnixMillis};
+use quorate_disposal::Owner;
+use quorate_dynamodb::survey::TableSurvey;
+use quorate_views::status::{ClusterVolume, RegionStatus, region_status};
+
+use super::nodes::{ANSWER_WAIT, READ_WAIT, RegionNodes};
+use super::rows::{CopyRow, ScrubRow};
+use crate::damage::Store;
+use crate::store_scrub::{NodeCopies, STORE_METHOD, StoreOrder, StoreScrub};
+
+/// One copy, as the region's status has it.
+struct Replica {
+    node: NodeId,
+    role: String,
+    position: Option<String>,
+    health: &'static str,
+}
+
+/// A resource whose copies are kept by a quorum.
+pub(super) struct StoredCopies {
+    pub(super) kind: &'static str,
+    pub(super) name: String,
+    pub(super) store: Store,
+    nodes: RegionNodes,
+    replicas: Vec<Replica>,
+}
+
+async fn status_of(nodes: &RegionNodes) -> anyhow::Result<RegionStatus> {
+    let region = &nodes.region;
+    region_status(region.name(), &region.remote, Some(&region.surveyor())).await
+}
+
+/// Gives a node an order, and returns the last scrub of one of its stores.
+async fn order(
+    nodes: &RegionNodes,
+    node: &NodeId,
+    store: Store,
+    order: StoreOrder,
+) -> anyhow::Result<Option<StoreScrub>> {
+    let within = if matches!(order, StoreOrder::Scrub(_)) {
+        READ_WAIT
+    } else {
+        ANSWER_WAIT
+    };
+    let mut copies: NodeCopies = nodes.call(node, STORE_METHOD, &order, within).await?;
+    Ok(copies.scrubs.remove(&store))
+}
+
+/// When a node's store was last found intact, while all its replicas and segments answer that they have caught up.
+pub(super) async fn refilled_store(
+    nodes: &RegionNodes,
+    node: &NodeId,
+    owner: &Owner,
+) -> anyhow::Result<Option<UnixMillis>> {
+    let Some(store) = Store::ALL.into_iter().find(|it| it.owner() == *owner) else {
+        return Ok(None);
+    };
+    let is_refilled = status_of(nodes).await?.lacks().is_empty();
+    let scrub = order(nodes, node, store, StoreOrder::Describe).await?;
+    Ok(scrub
+        .filter(|it| is_refilled && it.damage.is_none())
+        .map(|it| it.began_at))
+}
+
+impl StoredCopies {
+    pub(super) async fn all_named(
+        nodes: &RegionNodes,
+        name: &str,
+    ) -> anyhow::Result<Vec<StoredCopies>> {
+        let status = status_of(nodes).await?;
+        let resource = |kind, name: &str, store, replicas| StoredCopies {
+            kind,
+            name: name.to_owned(),
+            store,
+            nodes: nodes.clone(),
+            replicas,
+        };
+        let table = status.tables.iter().find(|it| it.name == name);
+        let volume = status
+            .volumes
+            .iter()
+            .find(|it| it.cluster.eq_ignore_ascii_case(name));
+        let found = [
+            table.map(|it| resource("table", name, Store::Tables, of_table(it))),
+            volume.map(|it| resource("cluster", &it.cluster, Store::Segments, of_volume(it))),
+            (name == "catalog")
+                .then(|| resource("region", name, Store::Catalog, of_catalog(&status))),
+        ];
+        Ok(found.into_iter().flatten().collect())
+    }
+
+    fn hosts(&self) -> BTreeSet<&NodeId> {
+        self.replicas.iter().map(|it| &it.node).collect()
+    }
+
+    pub(super) async fn rows(&self) -> Vec<CopyRow> {
+        let mut scrubs = BTreeMap::new();
+        for node in self.hosts() {
+            scrubs.insert(
+                node,
+                order(&self.nodes, node, self.store, StoreOrder::Describe).await,
+            );
+        }
+        Vec::from_iter(self.replicas.iter().map(|replica| {
+            let scrub = &scrubs[&replica.node];
+            let health = match scrub {
+                Err(error) => format!("unknown: {error}"),
+                Ok(Some(StoreScrub {
+                    damage: Some((_, why)),
+                    ..
+                })) => format!("to be refilled: {why}"),
+                Ok(_) => replica.health.to_owned(),
+            };
+            let scrubbed_at = scrub.iter().flatten().next().map(|it| it.began_at);
+            CopyRow::live(
+                &replica.node,
+                replica.role.clone(),
+                replica.position.clone(),
+                scrubbed_at,
+                health,
+            )
+        }))
+    }
+
+    /// Has a node refill the store that holds its copies.
+    pub(super) async fn rebuild(&self, node: &NodeId) -> anyhow::Result<String> {
+        ensure!(
+            self.hosts().contains(node),
+            "{node} has no copy of this {}",
+            self.kind
+        );
+        order(
+            &self.nodes,
+            node,
+            self.store,
+            StoreOrder::Rebuild(self.store),
+        )
+        .await?;
+        Ok(format!(
+            "{node} restarts once the region lacks nothing else. It retires all its copies of this kind, and the other zones refill them."
+        ))
+    }
+
+    pub(super) async fn scrub(&self) -> Vec<ScrubRow> {
+        let mut rows = Vec::new();
+        for node in self.hosts() {
+            let scrub = order(&self.nodes, node, self.store, StoreOrder::Scrub(self.store)).await;
+            rows.push(ScrubRow::of(node, scrub.map(|it| Some(it?.damage?.1))));
+        }
+        rows
+    }
+}
+
+fn of_table(table: &TableSurvey) -> Vec<Replica> {
+    let replicas = table
+        .partitions
+        .iter()
+        .flat_map(|it| it.replicas.iter().map(move |replica| (it, replica)));
+    Vec::from_iter(replicas.map(|(partition, replica)| {
+        let role = if partition.leader.as_ref() == Some(&replica.node) {
+            "leader"
+        } else {
+            "follower"
+        };
+        Replica {
+            node: replica.node.clone(),
+            role: format!("{role} of {}", partition.partition),
+            position: replica
+                .lag_entries
+                .map(|lag| format!("{lag} entries behind")),
+            health: if replica.answers {
+                "running"
+            } else {
+                "not running"
+            },
+        }
+    }))
+}
+
+fn of_volume(volume: &ClusterVolume) -> Vec<Replica> {
+    Vec::from_iter(volume.segments().map(|(group, segment)| Replica {
+        node: segment.node.clone(),
+        role: format!("segment {} of group {}", segment.copy, group.0),
+        position: segment.scl.map(|lsn| lsn.0.to_string()),
+        health: segment.health.as_str(),
+    }))
+}
+
+fn of_catalog(status: &RegionStatus) -> Vec<Replica> {
+    Vec::from_iter(
+        status
+            .nodes
+            .iter()
+            .filter(|it| it.voter)
+            .map(|voter| Replica {
+                node: voter.node.clone(),
+                role: String::from(if voter.node == status.leader {
+                    "leader"
+                } else {
+                    "follower"
+                }),
+                position: None,
+                health: "running",
+            }),
+    )
+}

@@ -1,0 +1,185 @@
+//! Scrubs the files of this node's members, and answers the operator's questions about them: `quorate copies` and `quorate scrub`.
+//!
+//! A running engine has its data in memory, and mends damaged files by writing them anew.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::UnixMillis;
+use quorate_control::Stored;
+use quorate_engines::redis::{AGENT_ACCOUNT, RedisClient, RedisPaths};
+use quorate_engines::{EngineError, blocking};
+use quorate_region::transport::{Requester, Router};
+
+use crate::agent::assignment::MemberId;
+use crate::agent::driver::StepError;
+use crate::agent::host::AgentHost;
+use crate::agent::log_check::damage_in;
+use crate::events;
+use crate::model::{Cache, MemberNumber, ShardNumber};
+
+/// The RPC method. It takes a cache's resource id and whether to scrub first, and returns a [`CacheCopy`] for each member here.
+pub const COPY_METHOD: &str = "cache.copies";
+
+/// Nodes that restart more often than the scrub interval must still scrub.
+const FIRST_SCRUB_AFTER: Duration = Duration::from_secs(600);
+/// Longer than a record takes to follow files that the engine has just replaced.
+const CONFIRM_AFTER: Duration = Duration::from_secs(6);
+
+/// The last scrub of a member since its node started.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CacheScrub {
+    /// When it began.
+    pub began_at: UnixMillis,
+    /// Its finding.
+    pub damage: Option<String>,
+}
+
+/// The state of one member's copy.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CacheCopy {
+    /// Its shard.
+    pub shard: ShardNumber,
+    /// Its number there.
+    pub member: MemberNumber,
+    /// Its position in the replication stream; none if no engine answers.
+    pub offset: Option<u64>,
+    /// Whether its engine answers as a primary.
+    pub leads: bool,
+    /// Its last scrub.
+    pub scrub: Option<CacheScrub>,
+}
+
+pub(super) fn route(host: &Arc<AgentHost>, router: &mut Router) {
+    let host = host.clone();
+    router.on(
+        COPY_METHOD,
+        move |_: Requester, (id, scrubs): (String, bool)| {
+            let host = host.clone();
+            async move {
+                host.describe_copies(&id, scrubs)
+                    .await
+                    .map_err(|error| error.to_string())
+            }
+        },
+    );
+}
+
+impl AgentHost {
+    async fn describe_copies(
+        &self,
+        resource_id: &str,
+        scrubs: bool,
+    ) -> Result<Vec<CacheCopy>, StepError> {
+        let mut copies = Vec::new();
+        for id in self
+            .placed()?
+            .into_iter()
+            .filter(|it| it.resource_id == resource_id)
+        {
+            let Some(cache) = self.cache_of(&id)? else {
+                continue;
+            };
+            if scrubs {
+                self.scrub(&id, &cache).await?;
+            }
+            let info = self
+                .client_of(&id, &cache.record)?
+                .info()
+                .await
+                .ok()
+                .filter(|it| !it.loading);
+            copies.push(CacheCopy {
+                shard: id.shard,
+                member: id.member,
+                offset: info.as_ref().map(|it| it.offset),
+                leads: info.is_some_and(|it| it.replica.is_none()),
+                scrub: self.scrubs.borrow().get(&id).cloned(),
+            });
+        }
+        Ok(copies)
+    }
+
+    pub(super) fn paths_of(&self, id: &MemberId) -> Result<RedisPaths, EngineError> {
+        RedisPaths::new(&self.config.folder.join(id.folder()), &self.account)
+    }
+
+    pub(super) fn client_of(
+        &self,
+        id: &MemberId,
+        cache: &Cache,
+    ) -> Result<RedisClient, EngineError> {
+        RedisClient::new(
+            self.paths_of(id)?.socket(),
+            AGENT_ACCOUNT,
+            &cache.inner_password,
+        )
+    }
+
+    async fn scrub(&self, id: &MemberId, cache: &Stored<Cache>) -> Result<(), StepError> {
+        let verify = async || {
+            let paths = self.paths_of(id)?;
+            blocking(move || Ok(damage_in(&paths)))
+                .await
+                .map_err(EngineError::io("verify the data files"))
+        };
+        let (began_at, mut damage) = (UnixMillis::now(), verify().await?);
+        if damage.is_some() {
+            tokio::time::sleep(CONFIRM_AFTER).await;
+            damage = verify().await?;
+        }
+        let client = self.client_of(id, &cache.record)?;
+        if let Some(why) = &damage
+            && client.info().await.is_ok()
+        {
+            let name = events::member_name(&cache.id, &cache.record, id.shard, id.member);
+            self.record_event(
+                cache,
+                &format!("The files of {name} are damaged, and are written anew: {why}"),
+            )
+            .await?;
+            match cache.record.settings.durable() {
+                Some(_) => client.rewrite_log().await?,
+                None => client.background_save().await?,
+            }
+        }
+        let failure = self
+            .unstartable
+            .borrow()
+            .get(id)
+            .map(|why| format!("its engine does not start: {why}"));
+        let damage = damage.or(failure);
+        self.scrubs
+            .send_modify(|all| drop(all.insert(id.clone(), CacheScrub { began_at, damage })));
+        Ok(())
+    }
+
+    /// Scrubs all members regularly, one at a time, until the future is dropped.
+    pub(super) async fn keep_scrubbing(&self) {
+        let every = self.config.scrub_every;
+        if every.is_zero() {
+            return std::future::pending().await;
+        }
+        tokio::time::sleep(every.min(FIRST_SCRUB_AFTER)).await;
+        loop {
+            // The members' own polls report a catalog that cannot be read.
+            let placed = self.placed().unwrap_or_default();
+            self.scrubs
+                .send_modify(|all| all.retain(|id, _| placed.contains(id)));
+            for id in placed {
+                let scrub = async {
+                    match self.cache_of(&id)? {
+                        Some(cache) => self.scrub(&id, &cache).await,
+                        None => Ok(()),
+                    }
+                };
+                if let Err(error) = scrub.await {
+                    tracing::warn!(member = %id.folder(), %error, "a copy was not scrubbed");
+                }
+            }
+            tokio::time::sleep(every).await;
+        }
+    }
+}

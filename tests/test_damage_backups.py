@@ -1,0 +1,150 @@
+"""Damage does not reach new backups: neither from a copy, nor from an earlier backup."""
+
+import os
+
+import pytest
+
+from harness.aurora import Clusters
+from harness.damage import content, flip
+from harness.damage_steps import ROWS, data_of, make_shop, scrub_cleanly, shops, table_file, wait_rebuilt
+from harness.items import dynamodb, ids, make_table
+from harness.poll import until
+from harness.restores import restore, wait_restorable
+
+pytestmark = [pytest.mark.rotates("damages backups"), pytest.mark.takes_turns("engine")]
+
+POLLS = {"Delay": 1, "MaxAttempts": 120}
+
+
+@pytest.fixture(scope="module")
+def region(make_region):
+    region = make_region(standby_replace_after_ms=600_000)
+    region.start()
+    return region
+
+
+@pytest.fixture
+def shop(rds, whole):
+    with shops(rds) as make:
+        yield make
+
+
+def objects(region, pattern):
+    return set(region.data.glob(f"archive/rds/{pattern}"))
+
+
+def damage_largest(files):
+    flip(max(files, key=lambda file: file.stat().st_size), 50)
+
+
+def rows_in_snapshot(rds, database, snapshot):
+    rds.api.get_waiter("db_snapshot_available").wait(DBSnapshotIdentifier=snapshot, WaiterConfig=POLLS)
+    rds.api.restore_db_instance_from_db_snapshot(DBInstanceIdentifier=snapshot, DBSnapshotIdentifier=snapshot)
+    rows = type(database)(rds.region, rds.wait_available(snapshot)).one("select count(note) from sales")
+    rds.delete(snapshot)
+    rds.api.delete_db_snapshot(DBSnapshotIdentifier=snapshot)
+    return rows
+
+
+@pytest.mark.parametrize("part", ["instance-backup/*/**/00000000.log.data/*", "snapshot/**/*.data/*"])
+def test_a_damaged_backup_gets_a_successor(region, rds, shop, part):
+    before = objects(region, part)
+    database = shop(MultiAZ=False)
+    wait_restorable(rds, database.identifier)
+    damage_largest(objects(region, part) - before)
+
+    def snapshots():
+        found = rds.api.describe_db_snapshots(DBInstanceIdentifier=database.identifier)["DBSnapshots"]
+        return {it["SnapshotCreateTime"] for it in found if it["Status"] == "available"}
+
+    first = snapshots()
+    assert "damaged: instance" in region.run("scrub", database.identifier, check=False).stdout
+    rds.wait_event(database.identifier, "A backup is damaged")
+    until(lambda: snapshots() - first, 90, "a new snapshot is taken")
+    assert (first <= snapshots()) == ("log" in part)
+    region.run("scrub", database.identifier)
+    restored = restore(rds, database, f"{database.identifier}-back")
+    assert restored.one("select count(*) from sales") == ROWS
+    rds.delete(restored.identifier)
+
+
+def test_a_manual_snapshot_shares_no_damaged_pack(region, rds, shop):
+    before = objects(region, "snapshot/**/*.data/*")
+    database = shop(MultiAZ=False)
+    wait_restorable(rds, database.identifier)
+    damage_largest(objects(region, "snapshot/**/*.data/*") - before)
+    rds.wait_available(database.identifier)
+    rds.api.create_db_snapshot(DBInstanceIdentifier=database.identifier, DBSnapshotIdentifier="manual")
+    assert rows_in_snapshot(rds, database, "manual") == ROWS
+
+
+def test_a_manual_snapshot_of_a_cluster_builds_on_no_damaged_one(region, whole):
+    clusters = Clusters(region)
+    clusters.create("orders")
+    clusters.database("orders").ask("create table sales as select generate_series(1, 500) n")
+    for name in ("first", "second"):
+        clusters.wait("orders", lambda it: it["Status"] == "available" and "LatestRestorableTime" in it, "backed up")
+        clusters.api.create_db_cluster_snapshot(DBClusterIdentifier="orders", DBClusterSnapshotIdentifier=name)
+        waiter = clusters.api.get_waiter("db_cluster_snapshot_available")
+        waiter.wait(DBClusterSnapshotIdentifier=name, WaiterConfig=POLLS)
+        if name == "first":
+            damage_largest(objects(region, "cluster-snapshot/**/*.data/*"))
+    clusters.api.restore_db_cluster_from_snapshot(
+        DBClusterIdentifier="again", SnapshotIdentifier="second", Engine="aurora-postgresql"
+    )
+    assert clusters.begin("again").one("select count(*) from sales") == 500
+    for name in ("again", "orders"):
+        clusters.delete(name)
+
+
+@pytest.mark.parametrize("role", ["primary", "standby"])
+def test_a_final_snapshot_comes_from_the_intact_copy(region, rds, role):
+    database = make_shop(rds, f"closing-{role}")
+    wait_restorable(rds, database.identifier)
+    scrub_cleanly(database)
+    os.truncate(table_file(database, role), 8192)
+
+    def delete(snapshot):
+        rds.wait_available(database.identifier)
+        rds.api.delete_db_instance(DBInstanceIdentifier=database.identifier, FinalDBSnapshotIdentifier=snapshot)
+
+    if role == "primary":
+        delete("refused")
+        rds.wait_event(database.identifier, "is not deleted")
+        wait_rebuilt(database)
+    delete(f"final-{role}")
+    rds.wait_deleted(database.identifier)
+    assert rows_in_snapshot(rds, database, f"final-{role}") == ROWS
+
+
+@pytest.mark.parametrize(("engine", "log"), [("postgres", "pg_wal/0*"), ("mariadb", "binlog.0*")])
+def test_a_damaged_log_is_not_archived(region, rds, shop, engine, log):
+    database = shop(engine)
+    wait_restorable(rds, database.identifier)
+    data, text = data_of(database, "primary"), b"a late row"
+    # The log has just been archived, and its next piece is seconds away.
+    database.ask("insert into sales values (%s, %s)", ROWS, text.decode())
+    # PostgreSQL writes its log's last page again from memory.
+    database.ask("update sales set note = 'y' where n < %s", ROWS)
+    (file,) = [file for file in data.glob(log) if text in content(file)]
+    flip(file, content(file).index(text))
+    rds.wait_event(database.identifier, "damaged")
+    restored = restore(rds, database, f"{database.identifier}-back")
+    assert restored.one("select count(*) from sales") == ROWS + 1
+    rds.delete(restored.identifier)
+
+
+def test_a_deleted_table_leaves_no_damaged_backup(region, whole):
+    tables = dynamodb(region)
+    make_table(tables, "orders")
+    tables.put_item(TableName="orders", Item={"id": {"S": "first"}})
+    recovery = {"PointInTimeRecoveryEnabled": True}
+    tables.update_continuous_backups(TableName="orders", PointInTimeRecoverySpecification=recovery)
+    until(lambda: "orders" in region.run("backups").stdout, 60, "the table is backed up", pause=1)
+    damage_largest(set(region.data.glob("archive/**/base/**/*.data/*")) - objects(region, "**/*"))
+    tables.delete_table(TableName="orders")
+    tables.get_waiter("table_not_exists").wait(TableName="orders", WaiterConfig=POLLS)
+    (left,) = tables.list_backups(TableName="orders", BackupType="SYSTEM")["BackupSummaries"]
+    tables.restore_table_from_backup(TargetTableName="again", BackupArn=left["BackupArn"])
+    tables.get_waiter("table_exists").wait(TableName="again", WaiterConfig=POLLS)
+    assert ids(tables, "again") == {"first": 1}

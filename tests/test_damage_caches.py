@@ -1,0 +1,138 @@
+"""Damaged and hung members of caches."""
+
+import signal
+
+import pytest
+import redis
+
+from harness import processes
+from harness.caches import TOKEN, Caches, connect, engine_pids, follow_slots, primary_of
+from harness.damage import content, flip
+from harness.damage_steps import copies
+from harness.poll import until
+
+pytestmark = pytest.mark.rotates("damages caches")
+
+CLUSTER = {"NumNodeGroups": 1, "ReplicasPerNodeGroup": 1, "ClusterMode": "enabled"}
+NO_FAILOVER = {"AutomaticFailoverEnabled": False, "MultiAZEnabled": False}
+ERRORS = (redis.RedisError, redis.exceptions.RedisClusterException, OSError)
+
+
+@pytest.fixture(scope="module")
+def region(make_region):
+    region = make_region()
+    region.start()
+    return region
+
+
+@pytest.fixture
+def caches(region, whole):
+    caches = Caches(region)
+    yield caches
+    for group in caches.api.describe_replication_groups()["ReplicationGroups"]:
+        caches.delete_group(group["ReplicationGroupId"])
+
+
+def client(group, **more):
+    return follow_slots(group) if group["ClusterEnabled"] else connect(primary_of(group), **more)
+
+
+def wait_cart(group, expected="full", within=60):
+    until(lambda: client(group).get("cart") == expected, within, f"the key is {expected}", quiet=ERRORS)
+
+
+def filled(caches, name, **shape):
+    group = caches.create_group(name, **{"replicas": 1, **shape})
+    client(group).set("cart", "full")
+    return group
+
+
+def node_of(region, name, role):
+    return next(row["node"] for row in copies(region, name) if row["role"].startswith(role))
+
+
+def primarys_folder(region, name):
+    (folder,) = region.node_folder(node_of(region, name, "primary")).glob("caches/*-0001-*")
+    return folder
+
+
+def open_retired(caches, name):
+    (copy,) = until(lambda: [row for row in copies(caches.region, name) if row["id"]], 60, "a copy is retired")
+    caches.region.run("copies", name, "--open", str(copy["id"]), "--as", f"old-{name}")
+    return caches.wait_group(f"old-{name}")
+
+
+def save_all(region):
+    region.stop()
+    region.start()
+    region.run("wait", within=120)
+
+
+def test_replicas_keep_their_keys_when_the_primary_comes_back_empty(region, caches):
+    group = filled(caches, "emptied", **NO_FAILOVER)
+    assert client(group).execute_command("WAIT", 1, 5000) == 1
+    processes.kill(*engine_pids(region, "emptied", "primary"))
+    wait_cart(group, None)
+    wait_cart(open_retired(caches, "emptied"))
+
+
+@pytest.mark.parametrize(("name", "shape"), [("sentinel", {}), ("cluster", CLUSTER)])
+def test_a_replicas_save_wins_over_the_primarys_damaged_one(region, caches, name, shape):
+    group = filled(caches, name, **shape)
+    save_all(region)
+    file = primarys_folder(region, name) / "data/dump.rdb"
+    engines = engine_pids(region, name)
+    for pid in engines:
+        processes.send(pid, signal.SIGSTOP)
+    flip(file, content(file).index(b"full"))
+    for pid in engines:
+        processes.kill(pid)
+    wait_cart(group, within=100)
+    region.run("wait", within=120)
+
+
+def test_a_lost_marker_costs_no_keys(region, caches):
+    group = filled(caches, "marker", replicas=0)
+    marker = primarys_folder(region, "marker") / "member.json"
+    region.stop()
+    flip(marker, 5)
+    region.start()
+    wait_cart(group)
+
+
+@pytest.mark.parametrize("file", ["dump.rdb", "nodes.conf"])
+def test_an_only_copy_that_does_not_start_goes_on_empty_if_the_operator_says_so(region, caches, file):
+    name = file.replace(".", "-")
+    group = filled(caches, name, **{**CLUSTER, "ReplicasPerNodeGroup": 0, "MultiAZEnabled": False})
+    node, path = node_of(region, name, "primary"), primarys_folder(region, name) / "data" / file
+    region.stop()
+    flip(path, content(path).index(b"full" if file == "dump.rdb" else b"myself"))
+    region.start()
+    tool = ("copies", name, "--continue-from", node)
+    until(lambda: "EMPTY" in region.run(*tool, check=False).stdout, 60, "the loss is named", pause=1)
+    region.run(*tool, "--accept-loss")
+    wait_cart(group, None)
+
+
+def test_an_opened_copy_has_what_was_in_memory_and_asks_for_the_token(region, caches):
+    login = {"ssl": True, "ssl_ca_certs": region.env()["AWS_CA_BUNDLE"]}
+    group = caches.create_group("guarded", replicas=1, TransitEncryptionEnabled=True, AuthToken=TOKEN)
+    carts = client(group, password=TOKEN, **login)
+    assert (carts.set("cart", "full"), carts.execute_command("WAIT", 1, 5000)) == (True, 1)
+    region.run("copies", "guarded", "--rebuild", node_of(region, "guarded", "replica"))
+    opened = open_retired(caches, "guarded")
+    assert client(opened, password=TOKEN, **login).get("cart") == "full"
+    with pytest.raises(redis.AuthenticationError):
+        client(opened, **login).get("cart")
+
+
+def test_a_hung_replica_is_killed_and_so_is_a_hung_primary_that_is_rebooted(region, caches):
+    filled(caches, "pair")
+    lone = filled(caches, "lone", replicas=0)
+    hung = engine_pids(region, "pair", "replica") + engine_pids(region, "lone")
+    for pid in hung:
+        processes.send(pid, signal.SIGSTOP)
+    caches.api.reboot_cache_cluster(CacheClusterId="lone-001", CacheNodeIdsToReboot=["0001"])
+    until(lambda: not any(map(processes.runs, hung)), 90, "both engines have ended")
+    until(lambda: client(lone).ping(), 30, "the rebooted one answers", quiet=ERRORS)
+    region.run("wait", within=120)
