@@ -156,7 +156,8 @@ def test_a_caches_files_are_mended_from_memory_and_a_replaced_replica_is_opened(
 def test_a_cache_whose_primary_is_damaged_goes_on_from_the_replica_that_the_operator_names(region):
     caches = Caches(region)
     group = caches.create_group("carts", replicas=1, AutomaticFailoverEnabled=False, MultiAZEnabled=False)
-    connect(primary_of(group)).set("cart", "full")
+    carts = connect(primary_of(group))
+    assert (carts.set("cart", "full"), carts.execute_command("WAIT", 1, 5000)) == (True, 1)
     nodes = nodes_of(region, "carts")
     region.stop()
     (file,) = region.node_folder(nodes["primary"]).glob("caches/*/data/dump.rdb")
@@ -202,3 +203,20 @@ def test_the_runbook_for_a_damaged_copy_works_as_it_is_written(make_region):
     standby = faults.member(region, "shop", "standby")["node"]
     assert runbooks.follow(region, "A copy of a database is damaged", NODE=standby).count("intact: ") == 2
     until(lambda: "retired" in region.run("copies", "shop").stdout, 60, "the old copy is retired")
+
+
+def test_a_scrub_names_a_volumes_damaged_pages_and_has_them_repaired(region, whole):
+    clusters = Clusters(region)
+    clusters.create("paged")
+    node = copies(region, "paged")[0]["node"]
+
+    def is_found():
+        for file in region.node_folder(node).glob("segments/page-files/*.pages"):
+            for at in range(0, file.stat().st_size, 1 << 20):
+                flip(file, at + 100)
+        return "pages, which are fetched" in region.run("scrub", "paged", check=False).stdout
+
+    # Pages are written some time after their log, and a node's own scrub may come first.
+    until(is_found, 120, "the scrub names the pages", pause=3)
+    region.run("scrub", "paged")
+    clusters.delete("paged")

@@ -147,6 +147,30 @@ def test_no_copy_is_given_up_for_one_that_is_damaged_elsewhere(region, shop):
     assert (faults.zone_of(region, database.identifier, "primary"), retired(database)) == (primary, [])
 
 
+def test_a_table_whose_file_goes_back_is_found_before_the_start(region, rds, shop):
+    database = shop("mariadb")
+    file = table_file(database, "primary")
+    database.ask("delete from sales where n = 1")
+    region.stop()
+    before = content(file)
+    region.start()
+    database.wait("insert into sales values (1, 'x') returning n", 1, 60)
+    faults.wait_in_sync(region, database.identifier)
+    region.stop()
+    overwrite(file, 0, before)
+    region.start()
+    rds.wait_event(database.identifier, "sales.ibd is missing or outdated")
+    wait_rebuilt(database)
+    assert_both_copies_have_all(database)
+
+
+def test_a_file_that_no_backup_could_read_is_found(region, rds, shop):
+    database = shop()
+    next(data_of(database, "primary").glob("global/*_vm")).chmod(0)
+    assert "_vm" in region.run("scrub", database.identifier, check=False).stdout
+    wait_rebuilt(database)
+
+
 def test_a_client_that_meets_a_bad_page_has_it_mended(region, rds, shop):
     database = shop()
     file = table_file(database, "primary")
@@ -174,6 +198,16 @@ def test_a_clusters_second_standby_leads_if_it_alone_is_intact(region, whole):
     database.wait("select count(*) from notes", 500, 60)
     cluster.delete()
     until(lambda: not cluster.clusters.api.describe_db_clusters()["DBClusters"], 60, "the cluster is gone")
+
+
+def test_multi_az_can_be_called_off_while_the_only_copy_has_a_bad_page(region, rds, shop):
+    database = shop(MultiAZ=False, BackupRetentionPeriod=0)
+    scrub_cleanly(database)
+    flip(table_file(database, "primary"), 100)
+    assert "fails its checksum" in region.run("scrub", database.identifier, check=False).stdout
+    rds.api.modify_db_instance(DBInstanceIdentifier=database.identifier, MultiAZ=True, ApplyImmediately=True)
+    until(lambda: "copy the data from" in region.run("status").stdout, 30, "the standby says why it waits")
+    assert not rds.modify(database.identifier, MultiAZ=False)["MultiAZ"]
 
 
 def wait_checkpoint_recorded(database, role):

@@ -68,6 +68,16 @@ def test_a_damaged_backup_gets_a_successor(region, rds, shop, part):
     rds.delete(restored.identifier)
 
 
+def test_a_scrub_reads_the_backups_from_before_a_rename(region, rds, whole):
+    before = objects(region, "snapshot/**/*.data/*")
+    wait_restorable(rds, make_shop(rds, "former", MultiAZ=False).identifier)
+    rds.wait_available("former")
+    rds.modify("former", NewDBInstanceIdentifier="renamed")
+    damage_largest(objects(region, "snapshot/**/*.data/*") - before)
+    assert "damaged: instance" in region.run("scrub", "renamed", check=False).stdout
+    rds.delete("renamed")
+
+
 def test_a_manual_snapshot_shares_no_damaged_pack(region, rds, shop):
     before = objects(region, "snapshot/**/*.data/*")
     database = shop(MultiAZ=False)

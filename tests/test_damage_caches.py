@@ -1,5 +1,6 @@
 """Damaged and hung members of caches."""
 
+import shutil
 import signal
 
 import pytest
@@ -44,6 +45,7 @@ def wait_cart(group, expected="full", within=60):
 def filled(caches, name, **shape):
     group = caches.create_group(name, **{"replicas": 1, **shape})
     client(group).set("cart", "full")
+    until(lambda: len({row["position"] for row in copies(caches.region, name)}) == 1, 30, "all copies have the key")
     return group
 
 
@@ -70,13 +72,25 @@ def save_all(region):
 
 def test_replicas_keep_their_keys_when_the_primary_comes_back_empty(region, caches):
     group = filled(caches, "emptied", **NO_FAILOVER)
-    assert client(group).execute_command("WAIT", 1, 5000) == 1
     processes.kill(*engine_pids(region, "emptied", "primary"))
     wait_cart(group, None)
+    caches.wait_group("emptied")
+    caches.delete_group("emptied", wait=False, FinalSnapshotIdentifier="last")
+    until(lambda: any("is not deleted" in event for event in caches.events("emptied")), 30, "the deletion is refused")
     wait_cart(open_retired(caches, "emptied"))
 
 
-@pytest.mark.parametrize(("name", "shape"), [("sentinel", {}), ("cluster", CLUSTER)])
+def test_a_replica_takes_over_for_the_final_snapshot(region, caches):
+    filled(caches, "closing", **CLUSTER)
+    (primary,) = engine_pids(region, "closing", "primary")
+    processes.send(primary, signal.SIGSTOP)
+    caches.delete_group("closing", wait=False, FinalSnapshotIdentifier="closed")
+    processes.kill(primary)
+    until(lambda: not caches.exists("closing"), 60, "the cache is gone")
+    wait_cart(caches.create_group("reopened", SnapshotName="closed", **CLUSTER))
+
+
+@pytest.mark.parametrize(("name", "shape"), [("sentinel", {}), ("cluster", CLUSTER), ("wiped", {})])
 def test_a_replicas_save_wins_over_the_primarys_damaged_one(region, caches, name, shape):
     group = filled(caches, name, **shape)
     save_all(region)
@@ -84,10 +98,31 @@ def test_a_replicas_save_wins_over_the_primarys_damaged_one(region, caches, name
     engines = engine_pids(region, name)
     for pid in engines:
         processes.send(pid, signal.SIGSTOP)
-    flip(file, content(file).index(b"full"))
+    if name == "wiped":
+        shutil.rmtree(file.parents[1])
+    else:
+        flip(file, content(file).index(b"full"))
     for pid in engines:
         processes.kill(pid)
     wait_cart(group, within=100)
+    region.run("wait", within=120)
+
+
+def test_a_durable_shard_goes_on_from_a_replica_that_is_behind_if_the_operator_says_so(region, caches):
+    group = filled(caches, "behind", **CLUSTER, Durability="sync")
+    replica, folder = node_of(region, "behind", "replica"), primarys_folder(region, "behind")
+    zone = replica.removesuffix("-1")
+    region.zone("kill", zone)
+    until(lambda: client(group).set("later", "lost"), 60, "the primary goes on alone", quiet=ERRORS)
+    file, recorded = max(folder.glob("data/appendonlydir/*.incr.aof")), folder / "extent.json"
+    until(lambda: recorded.stat().st_mtime >= file.stat().st_mtime, 20, "its log is recorded")
+    region.stop()
+    flip(file, content(file).index(b"full"))
+    region.start()
+    until(lambda: any("damaged" in event for event in caches.events("behind")), 60, "an event names the file")
+    tool = ("copies", "behind", "--continue-from", replica, "--accept-loss")
+    until(lambda: region.run(*tool, check=False).returncode == 0, 30, "the replica has started", pause=1)
+    wait_cart(group)
     region.run("wait", within=120)
 
 

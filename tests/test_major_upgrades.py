@@ -7,7 +7,8 @@ import pytest
 from harness import faults, roots
 from harness.aurora import endpoint_of
 from harness.aws import MASTER, PASSWORD, error_of
-from harness.damage_steps import open_retired
+from harness.damage import flip
+from harness.damage_steps import assert_both_copies_have_all, data_of, make_shop, open_retired, table_file, wait_rebuilt
 from harness.database import Database
 from harness.faults import wait_in_sync
 from harness.mysql import MysqlDatabase, check_tables
@@ -199,6 +200,7 @@ def test_mariadb_gets_another_major_version_too(region, rds, later):
     assert till.one("select version()").startswith(version)
     assert till.ask("select n from kept where name = 'é'") == [(1,)]
     assert till.ask("call shout()") == [("ah",)]
+    assert (data_of(till, "primary") / "mariadb_upgrade_info").read_text().startswith(version)
     before = open_retired(till, "an upgrade", "till-before")
     assert (before.one("select left(version(), 5)"), before.one("select count(*) from kept")) == ("10.11", 2)
     rds.delete("till-before")
@@ -326,3 +328,14 @@ def test_a_multi_az_cluster_is_upgraded_with_its_readers(region, rds, later):
     assert found["DBClusterParameterGroup"] == "default.postgres17"
     check(database(found, reader=False))
     database(found, reader=True).wait("select count(*) from kept", 5000, UPGRADED_S)
+
+
+def test_a_primary_with_a_bad_page_is_mended_and_not_upgraded(region, rds, later):
+    database = make_shop(rds, "flawed", EngineVersion="15", BackupRetentionPeriod=0)
+    region.run("scrub", "flawed")
+    flip(table_file(database, "primary"), 100)
+    upgrade(rds, "flawed", later)
+    rds.wait_event("flawed", "is not upgraded")
+    wait_rebuilt(database)
+    assert_both_copies_have_all(database)
+    rds.delete("flawed")

@@ -94,7 +94,7 @@ pub(crate) async fn run(
     let (has_time, is_alone) = (CancellationToken::new(), CancellationToken::new());
     let mut tasks = spawn_upkeep(&parts, replica.as_ref(), &has_time, &mut router);
     tasks.spawn(keep_session(&parts, &is_alone));
-    let scrubs = StoreScrubs::route(&folder, &mut router);
+    let scrubs = StoreScrubs::route(&folder, segments.clone(), &mut router);
 
     let old_data = encrypt_old_data(folder.clone(), segments.clone(), lease.clone());
     tasks.spawn(old_data);

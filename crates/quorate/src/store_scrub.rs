@@ -19,12 +19,17 @@ use quorate_installation::config::Config;
 use quorate_journal::note_damage;
 use quorate_region::transport::{Requester, Router};
 use quorate_views::status::region_status;
+use quorate_volume::SegmentHost;
+use quorate_volume::protocol::VolumeId;
 
 use crate::damage::Store;
 use crate::node_context::NodeContext;
 
 /// The RPC method. It takes a [`StoreOrder`], and returns [`NodeCopies`].
 pub(crate) const STORE_METHOD: &str = "node.stores";
+
+/// The RPC method that scrubs a volume's pages. It takes the volume's id, and returns the number of damaged ones.
+pub(crate) const PAGES_METHOD: &str = "node.scrub-pages";
 
 const SUBJECT: &str = "damage";
 /// The delay before the first scrub. Nodes that restart more often than the scrub interval must still scrub.
@@ -65,7 +70,20 @@ pub(crate) struct StoreScrubs {
 }
 
 impl StoreScrubs {
-    pub(crate) fn route(folder: &Path, router: &mut Router) -> StoreScrubs {
+    pub(crate) fn route(
+        folder: &Path,
+        segments: Arc<SegmentHost>,
+        router: &mut Router,
+    ) -> StoreScrubs {
+        router.on(PAGES_METHOD, move |_: Requester, volume: String| {
+            let segments = segments.clone();
+            async move {
+                segments
+                    .scrub_volume(&VolumeId(volume))
+                    .await
+                    .map_err(|error| error.to_string())
+            }
+        });
         let scrubs = StoreScrubs {
             folder: folder.to_owned(),
             last: watch::Sender::default(),

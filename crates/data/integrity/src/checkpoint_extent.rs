@@ -52,14 +52,14 @@ pub enum ExtentCheck {
     Pages,
 }
 
-fn open(path: &Path) -> io::Result<File> {
+pub(crate) fn open(path: &Path) -> io::Result<File> {
     File::options()
         .read(true)
         .custom_flags(nix::libc::O_NOFOLLOW)
         .open(path)
 }
 
-fn absent_as_none<T>(read: io::Result<T>) -> io::Result<Option<T>> {
+pub(crate) fn absent_as_none<T>(read: io::Result<T>) -> io::Result<Option<T>> {
     match read {
         Err(error)
             if matches!(

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use crate::log_scan::{big_endian, ends_with_checksum};
 use crate::pages::{PageCheck, PageFormat, files_below, is_zero};
 
-const PAGE_BYTES: usize = 16_384;
+pub(crate) const PAGE_BYTES: usize = 16_384;
 /// Where each page has its own number. The checksum does not depend on the page's place.
 const NUMBER: Range<usize> = 4..8;
 /// Where a tablespace's first page has its number of pages.

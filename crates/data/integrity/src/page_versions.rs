@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::pages::{BadPage, PageFault, PageFormat, aligned_chunk, files_below, open};
-use crate::postgres_pages::{PAGE_BYTES, PostgresPages};
+use crate::postgres_pages::{PAGE_BYTES, PostgresPages, relation_files};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct PageVersion {
@@ -181,7 +181,7 @@ fn version_of(page: &[u8]) -> PageVersion {
 /// # Errors
 /// If the folder cannot be listed.
 pub fn logged_files(data: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut files = PostgresPages.files(data)?;
+    let mut files = relation_files(data)?;
     let mut unlogged = BTreeSet::new();
     for folder in BTreeSet::from_iter(files.iter().filter_map(|file| file.parent())) {
         let names = files_below(data, folder, 0)?.into_iter();

@@ -20,21 +20,35 @@ const SEEDS: [u32; LANES] = [
 /// The tables and indexes of a PostgreSQL that has data checksums.
 pub struct PostgresPages;
 
+/// The main files of all relations.
+pub(crate) fn relation_files(data: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut files = files_below(data, Path::new("global"), 0)?;
+    files.extend(files_below(data, Path::new("base"), 1)?);
+    files.extend(files_below(data, Path::new("pg_tblspc"), 3)?);
+    files.retain(|file| first_block(file).is_some());
+    Ok(files)
+}
+
 impl PageFormat for PostgresPages {
     fn page_bytes(&self) -> usize {
         PAGE_BYTES
     }
 
     fn files(&self, data: &Path) -> io::Result<Vec<PathBuf>> {
-        let mut files = files_below(data, Path::new("global"), 0)?;
-        files.extend(files_below(data, Path::new("base"), 1)?);
-        files.extend(files_below(data, Path::new("pg_tblspc"), 3)?);
-        files.retain(|file| first_block(file).is_some());
+        // A base backup fails on any file that it cannot read.
+        let mut files = files_below(data, Path::new(""), 4)?;
+        files
+            .retain(|file| !file.starts_with("pg_wal") && !file.iter().any(|it| it == "pgsql_tmp"));
         Ok(files)
     }
 
     fn check_of(&self, file: &Path, _: &[u8]) -> Option<PageCheck> {
-        let first = first_block(file)?;
+        let has_relations = ["global", "base", "pg_tblspc"]
+            .iter()
+            .any(|it| file.starts_with(it));
+        let Some(first) = first_block(file).filter(|_| has_relations) else {
+            return Some(Box::new(|_, _| true));
+        };
         // A relation grows by pages of zeros, which a crash may leave unused.
         Some(Box::new(move |number, page| {
             page[8..10] == checksum(page, (first + number) as u32).to_ne_bytes() || is_zero(page)

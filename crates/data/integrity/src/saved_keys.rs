@@ -59,7 +59,9 @@ fn has_right_checksum(path: &Path) -> io::Result<bool> {
         &mut digest,
     )?;
     file.read_to_end(&mut stored)?;
-    Ok(summed > 0 && stored == digest.finalize().to_le_bytes())
+    // The checksum of nothing but zeros is zero.
+    let checksum = digest.finalize();
+    Ok(checksum != 0 && stored == checksum.to_le_bytes())
 }
 
 /// Why a server would not load from an RDB file all that it had saved at the time `known`; none if it would. Blocks.

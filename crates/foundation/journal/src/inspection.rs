@@ -67,6 +67,10 @@ pub(crate) fn inspect(folder: &Path) -> fjall::Result<()> {
         }
         return Ok(remove_unfinished(folder, &journals)?);
     }
+    // fjall writes its first journal before the version, and never removes the newest. The extent may be too old to say so.
+    if journals.is_empty() {
+        return Err(damaged(format!("{} has lost its journals", folder.display())).into());
+    }
     let synced = synced_below(folder)?;
     if let Some(synced) = synced {
         check_extent(folder, synced)?;

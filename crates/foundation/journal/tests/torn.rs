@@ -135,6 +135,19 @@ fn without_a_mark_only_the_last_batch_may_be_torn() {
 }
 
 #[test]
+fn a_missing_journal_is_refused_even_without_its_extent() {
+    let folder = tempfile::tempdir().unwrap();
+    written(folder.path(), 3, 3);
+    std::fs::write(folder.path().join("extent"), b"").unwrap();
+    std::fs::remove_file(journal(folder.path())).unwrap();
+    let error = open(folder.path()).err().unwrap();
+    assert!(
+        format!("{error:?}").contains("lost its journals"),
+        "{error:?}"
+    );
+}
+
+#[test]
 fn a_database_whose_making_was_cut_short_is_made_anew() {
     for version in [None, Some("")] {
         let folder = tempfile::tempdir().unwrap();

@@ -78,7 +78,7 @@ async fn open(show: &ShowArgs, resource: &Resource, id: u64, name: &str) -> anyh
     })?;
     say(&format!(
         "The copy is now the snapshot {name}, and {name} is being restored from it. Delete both when you are done.\n\
-         A copy that was retired for damage still has it: compare what you take from it."
+         If the copy was retired for damage, it still has that: compare what you take from it."
     ));
     Ok(())
 }

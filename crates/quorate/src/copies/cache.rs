@@ -7,7 +7,9 @@ use anyhow::{Context, bail, ensure};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{Stored, Txn};
 use quorate_disposal::Owner;
-use quorate_elasticache::agent::{COPY_METHOD, CacheCopy, RETIRED_SNAPSHOT_METHOD};
+use quorate_elasticache::agent::{
+    COPY_METHOD, CacheCopy, REPLICA_METHOD, RETIRED_SNAPSHOT_METHOD, ReplicaRequest, member_folder,
+};
 use quorate_elasticache::events::add_event;
 use quorate_elasticache::model::{Cache, CacheKind, MemberNumber, Shard, ShardNumber};
 use quorate_views::status::region_status;
@@ -217,13 +219,9 @@ impl CacheCopies {
         );
         let own = self.describe(node, true).await?;
         let (mut sentences, mut shards) = (Vec::new(), self.shards().clone());
+        let mut successors = Vec::new();
         for (number, member) in chosen {
             let shard = shards.get_mut(&number).context("the shard is gone")?;
-            ensure!(
-                shard.primary == Some(member) || !self.stored.record.settings.cluster_mode,
-                "in cluster mode, a replica with all writes takes over by itself. Go on from the primary's node, and open the replica's \
-                 retired copy afterwards"
-            );
             for (_, other) in shard.members.iter().filter(|(it, _)| **it != member) {
                 let place = other.node.as_ref().map_or("no node", NodeId::as_str);
                 sentences.push(format!(
@@ -231,12 +229,26 @@ impl CacheCopies {
                     number.0
                 ));
             }
+            if self.stored.record.settings.cluster_mode && shard.primary != Some(member) {
+                // The other shards must learn of the new primary, so it takes over as in any failover.
+                if self.stored.record.settings.durable().is_some() {
+                    shard.in_sync.replicas = BTreeSet::from([member]);
+                    shard.in_sync.version += 1;
+                }
+                successors.push(member_folder(
+                    &self.stored.record.resource_id,
+                    number,
+                    member,
+                ));
+                continue;
+            }
             shard.continue_from(member);
             let copy = own
                 .iter()
                 .find(|it| (it.shard, it.member) == (number, member) && it.offset.is_none());
             if let Some(why) = copy.and_then(|it| it.scrub.as_ref()?.damage.as_ref()) {
                 sentences.push(format!("The copy of shard {:04} on {node} is damaged: {why}. It would be retired, and the shard would start EMPTY. `--open` may read it, or another retired copy.", number.0));
+                shard.lost_at = Some(UnixMillis::now());
                 for member in Vec::from_iter(shard.members.keys().copied()) {
                     shard.rebuild(member, UnixMillis::now());
                 }
@@ -244,6 +256,21 @@ impl CacheCopies {
         }
         sentences.push(String::from("A snapshot may have more: see `quorate backups`. The other copies would be retired and rebuilt."));
         if accepts_loss {
+            for folder in successors {
+                let has_keys: bool = self
+                    .nodes
+                    .call(
+                        node,
+                        REPLICA_METHOD,
+                        &(folder, ReplicaRequest::Succeed),
+                        ANSWER_WAIT,
+                    )
+                    .await?;
+                ensure!(
+                    has_keys,
+                    "the replica on {node} has no keys: go on from the primary's node"
+                );
+            }
             self.commit(
                 shards,
                 &format!("The cache continues with its data on {node}, as the operator has asked"),

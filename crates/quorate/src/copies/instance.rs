@@ -1,5 +1,6 @@
 //! The copies of a DB instance or a Multi-AZ DB cluster.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
@@ -158,6 +159,23 @@ impl InstanceCopies {
             }
             tokio::time::sleep(POLL_EVERY).await;
         }
+    }
+
+    /// Its name, and those that it had when its snapshots were taken.
+    pub(super) fn names_of_backups(&self) -> Vec<String> {
+        let is_own = |it: &Snapshot| it.instance_resource_id == self.stored.record.resource_id;
+        // The node that scrubs reports records that cannot be read.
+        let snapshots = self
+            .nodes
+            .catalog()
+            .view()
+            .select(is_own)
+            .unwrap_or_default();
+        let former = snapshots
+            .iter()
+            .map(|it| reported_name(&it.record.instance));
+        let names = BTreeSet::from_iter(former.chain([self.name()]));
+        names.into_iter().map(str::to_owned).collect()
     }
 
     /// Has a standby or a read replica copied afresh.

@@ -125,12 +125,12 @@ impl Resource {
 
     /// Has all copies verified, and then the backups.
     pub(crate) async fn scrub(&self) -> Vec<ScrubRow> {
-        let (mut rows, kind, name) = match &self.copies {
-            Copies::Instance(it) => (it.scrub().await, "instance", it.name().to_owned()),
-            Copies::Cache(it) => (it.scrub().await, "cache", it.name().to_owned()),
-            Copies::Stored(it) => (it.scrub().await, it.kind, it.name.clone()),
+        let (mut rows, kind, names) = match &self.copies {
+            Copies::Instance(it) => (it.scrub().await, "instance", it.names_of_backups()),
+            Copies::Cache(it) => (it.scrub().await, "cache", vec![it.name().to_owned()]),
+            Copies::Stored(it) => (it.scrub().await, it.kind, it.names_of_backups()),
         };
-        if let Some(node) = self.nodes.alive.first() {
+        for (node, name) in self.nodes.alive.first().into_iter().cycle().zip(names) {
             let findings = self
                 .nodes
                 .call(node, SCRUB_METHOD, &(kind, name), READ_WAIT)

@@ -7,12 +7,13 @@ use anyhow::ensure;
 use quorate_base::{NodeId, UnixMillis};
 use quorate_disposal::Owner;
 use quorate_dynamodb::survey::TableSurvey;
+use quorate_rds::clusters::model::ClusterSnapshot;
 use quorate_views::status::{ClusterVolume, RegionStatus, region_status};
 
 use super::nodes::{ANSWER_WAIT, READ_WAIT, RegionNodes};
 use super::rows::{CopyRow, ScrubRow};
 use crate::damage::Store;
-use crate::store_scrub::{NodeCopies, STORE_METHOD, StoreOrder, StoreScrub};
+use crate::store_scrub::{NodeCopies, PAGES_METHOD, STORE_METHOD, StoreOrder, StoreScrub};
 
 /// One copy, as the region's status has it.
 struct Replica {
@@ -27,6 +28,8 @@ pub(super) struct StoredCopies {
     pub(super) kind: &'static str,
     pub(super) name: String,
     pub(super) store: Store,
+    /// The id of a cluster's volume.
+    volume: Option<String>,
     nodes: RegionNodes,
     replicas: Vec<Replica>,
 }
@@ -78,6 +81,7 @@ impl StoredCopies {
             kind,
             name: name.to_owned(),
             store,
+            volume: None,
             nodes: nodes.clone(),
             replicas,
         };
@@ -88,7 +92,10 @@ impl StoredCopies {
             .find(|it| it.cluster.eq_ignore_ascii_case(name));
         let found = [
             table.map(|it| resource("table", name, Store::Tables, of_table(it))),
-            volume.map(|it| resource("cluster", &it.cluster, Store::Segments, of_volume(it))),
+            volume.map(|it| StoredCopies {
+                volume: Some(it.resource_id.clone()),
+                ..resource("cluster", &it.cluster, Store::Segments, of_volume(it))
+            }),
             (name == "catalog")
                 .then(|| resource("region", name, Store::Catalog, of_catalog(&status))),
         ];
@@ -151,9 +158,36 @@ impl StoredCopies {
         let mut rows = Vec::new();
         for node in self.hosts() {
             let scrub = order(&self.nodes, node, self.store, StoreOrder::Scrub(self.store)).await;
-            rows.push(ScrubRow::of(node, scrub.map(|it| Some(it?.damage?.1))));
+            let finding = match (scrub.map(|it| Some(it?.damage?.1)), &self.volume) {
+                (Ok(None), Some(volume)) => {
+                    let bad = self
+                        .nodes
+                        .call::<_, usize>(node, PAGES_METHOD, volume, READ_WAIT)
+                        .await;
+                    bad.map(|bad| {
+                        (bad > 0)
+                            .then(|| format!("{bad} pages, which are fetched from other nodes"))
+                    })
+                }
+                (finding, _) => finding,
+            };
+            rows.push(ScrubRow::of(node, finding));
         }
         rows
+    }
+
+    /// Its name, and those that a cluster had when its snapshots were taken.
+    pub(super) fn names_of_backups(&self) -> Vec<String> {
+        let is_own = |it: &ClusterSnapshot| Some(&it.cluster_resource_id) == self.volume.as_ref();
+        // The node that scrubs reports records that cannot be read.
+        let snapshots = self
+            .nodes
+            .catalog()
+            .view()
+            .select(is_own)
+            .unwrap_or_default();
+        let former = snapshots.into_iter().map(|it| it.record.cluster);
+        Vec::from_iter(BTreeSet::from_iter(former.chain([self.name.clone()])))
     }
 }
 

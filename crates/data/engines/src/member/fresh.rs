@@ -66,7 +66,7 @@ impl MemberPaths {
         let failed = || EngineError::io(format!("replace {}", self.data().display()));
         let data = self.data();
         // If the replacement copy's data folder is missing, an interrupted earlier attempt has already moved it into place.
-        if fresh.data_state() == DataState::Whole {
+        if fresh.data().is_dir() {
             old.remove(&data).map_err(failed())?;
             fs::rename(fresh.data(), &data).map_err(failed())?;
             durable::sync_parent(&data).map_err(failed())?;

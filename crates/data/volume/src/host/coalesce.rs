@@ -8,7 +8,7 @@ use quorate_base::Boxed;
 
 use crate::host::cell::Cell;
 use crate::host::segment_host::SegmentHost;
-use crate::protocol::{Lsn, PageId, PagesDuty, SegmentId, Stored};
+use crate::protocol::{Lsn, PageId, PagesDuty, SegmentId, Stored, VolumeId};
 use crate::store::{Keep, StoreError};
 
 /// Interval between polls for records to coalesce.
@@ -188,23 +188,48 @@ impl SegmentHost {
         let cells = self.cells();
         let (index, page) = from.unwrap_or((0, PageId(0)));
         let cell = cells.get(index)?;
-        let store = self.store.clone();
-        let segment = cell.id.clone();
-        let polled =
-            tokio::task::spawn_blocking(move || store.scrub(&segment, page, SCRUBBED_PAGES));
-        match polled.await.expect("scrubbing does not panic") {
-            Ok((bad, next)) => {
-                for (page, version) in bad {
-                    if let Err(e) = self.repair_page(cell, page, version).await {
-                        tracing::error!(segment = %cell.id, error = %e, "a page cannot be repaired");
-                    }
-                }
-                Some(next.map_or((index + 1, PageId(0)), |next| (index, next)))
-            }
-            Err(e) => {
-                tracing::error!(segment = %cell.id, error = %e, "pages cannot be checked");
-                Some((index + 1, PageId(0)))
+        let scrubbed = self.scrub_part(cell, page).await;
+        let next = scrubbed.inspect_err(
+            |error| tracing::error!(segment = %cell.id, %error, "pages cannot be checked"),
+        );
+        Some(
+            next.ok()
+                .and_then(|(_, next)| next)
+                .map_or((index + 1, PageId(0)), |next| (index, next)),
+        )
+    }
+
+    /// Scrubs all of a volume's pages on this node now. Returns the number of corrupt ones, which it has tried to repair.
+    ///
+    /// # Errors
+    /// When the store has stopped, or a segment is dropped meanwhile.
+    pub async fn scrub_volume(&self, volume: &VolumeId) -> Result<usize, StoreError> {
+        let mut found = 0;
+        for cell in self.cells().iter().filter(|cell| cell.id.volume == *volume) {
+            let mut next = Some(PageId(0));
+            while let Some(page) = next {
+                let bad;
+                (bad, next) = self.scrub_part(cell, page).await?;
+                found += bad;
             }
         }
+        Ok(found)
+    }
+
+    async fn scrub_part(
+        &self,
+        cell: &Arc<Cell>,
+        from: PageId,
+    ) -> Result<(usize, Option<PageId>), StoreError> {
+        let (store, segment) = (self.store.clone(), cell.id.clone());
+        let polled =
+            tokio::task::spawn_blocking(move || store.scrub(&segment, from, SCRUBBED_PAGES));
+        let (bad, next) = polled.await.expect("scrubbing does not panic")?;
+        for &(page, version) in &bad {
+            if let Err(e) = self.repair_page(cell, page, version).await {
+                tracing::error!(segment = %cell.id, error = %e, "a page cannot be repaired");
+            }
+        }
+        Ok((bad.len(), next))
     }
 }

@@ -3,7 +3,7 @@
 //! A running engine has its data in memory, and mends damaged files by writing them anew.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
@@ -118,17 +118,50 @@ impl AgentHost {
         )
     }
 
-    async fn scrub(&self, id: &MemberId, cache: &Stored<Cache>) -> Result<(), StepError> {
-        let verify = async || {
-            let paths = self.paths_of(id)?;
-            blocking(move || Ok(damage_in(&paths)))
-                .await
-                .map_err(EngineError::io("verify the data files"))
+    async fn verify_files(&self, id: &MemberId) -> Result<Option<String>, EngineError> {
+        let paths = self.paths_of(id)?;
+        blocking(move || Ok(damage_in(&paths)))
+            .await
+            .map_err(EngineError::io("verify the data files"))
+    }
+
+    /// Withdraws a scrub's finding once the files have been written anew.
+    async fn keep_confirming(&self) {
+        let damaged = || {
+            let all = self.scrubs.borrow();
+            Vec::from_iter(
+                all.iter()
+                    .filter(|(_, it)| it.damage.is_some())
+                    .map(|(id, _)| id.clone()),
+            )
         };
-        let (began_at, mut damage) = (UnixMillis::now(), verify().await?);
+        let (mut changes, mut pause) = (self.scrubs.subscribe(), CONFIRM_AFTER);
+        while !damaged().is_empty() || changes.changed().await.is_ok() {
+            tokio::time::sleep(pause).await;
+            let (began, began_at) = (Instant::now(), UnixMillis::now());
+            for id in damaged() {
+                let starts = !self.unstartable.borrow().contains_key(&id);
+                if starts && matches!(self.verify_files(&id).await, Ok(None)) {
+                    self.scrubs.send_modify(|all| {
+                        drop(all.insert(
+                            id,
+                            CacheScrub {
+                                began_at,
+                                damage: None,
+                            },
+                        ))
+                    });
+                }
+            }
+            pause = CONFIRM_AFTER.max(began.elapsed() * 10);
+        }
+    }
+
+    async fn scrub(&self, id: &MemberId, cache: &Stored<Cache>) -> Result<(), StepError> {
+        let (began_at, mut damage) = (UnixMillis::now(), self.verify_files(id).await?);
         if damage.is_some() {
             tokio::time::sleep(CONFIRM_AFTER).await;
-            damage = verify().await?;
+            damage = self.verify_files(id).await?;
         }
         let client = self.client_of(id, &cache.record)?;
         if let Some(why) = &damage
@@ -158,6 +191,10 @@ impl AgentHost {
 
     /// Scrubs all members regularly, one at a time, until the future is dropped.
     pub(super) async fn keep_scrubbing(&self) {
+        tokio::join!(self.scrub_regularly(), self.keep_confirming());
+    }
+
+    async fn scrub_regularly(&self) {
         let every = self.config.scrub_every;
         if every.is_zero() {
             return std::future::pending().await;

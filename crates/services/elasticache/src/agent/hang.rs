@@ -39,7 +39,10 @@ impl Member {
         process.kill().await;
         self.drop_engine();
         let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
-        let message = format!("The engine of {name} was hung, and was killed");
+        let message = format!(
+            "The engine of {name} did not answer for {} s, and was killed",
+            BUSY_MAX_MS / 1_000
+        );
         Ok(self.host.record_event(cache, &message).await?)
     }
 }

@@ -16,7 +16,8 @@ use crate::agent::host::AgentHost;
 use crate::agent::member::Member;
 use crate::model::{MemberState, Shard};
 
-const METHOD: &str = "cache.lacking-primary";
+/// The RPC method. It takes a replica's [folder](super::member_folder) and a [`ReplicaRequest`], and returns whether that has keys.
+pub const REPLICA_METHOD: &str = "cache.lacking-primary";
 /// A replica that takes longer keeps its last save. The cache is down meanwhile.
 const SAVE_WAIT: Duration = Duration::from_secs(20);
 const SAVE_POLL_EVERY: Duration = Duration::from_millis(20);
@@ -24,17 +25,17 @@ const ANSWER_WAIT: Duration = Duration::from_secs(2);
 
 /// A primary's request to a replica.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(super) enum ReplicaRequest {
+pub enum ReplicaRequest {
     /// Save your keys, and keep that file until it is retired.
     Keep,
-    /// My files are damaged. If you have any keys, they are the best that is left: count as complete, and so as a successor.
+    /// The primary's files are damaged or gone. If you have any keys, count as complete, and so as a successor.
     Succeed,
 }
 
 pub(super) fn route(host: &Arc<AgentHost>, router: &mut Router) {
     let host = host.clone();
     router.on(
-        METHOD,
+        REPLICA_METHOD,
         move |_: Requester, (folder, request): (String, ReplicaRequest)| {
             let host = host.clone();
             async move {
@@ -47,16 +48,16 @@ pub(super) fn route(host: &Arc<AgentHost>, router: &mut Router) {
 }
 
 impl AgentHost {
-    async fn obey_primary(&self, folder: &str, request: ReplicaRequest) -> Result<(), StepError> {
+    async fn obey_primary(&self, folder: &str, request: ReplicaRequest) -> Result<bool, StepError> {
         let Some(id) = self.placed()?.into_iter().find(|it| it.folder() == folder) else {
-            return Ok(());
+            return Ok(false);
         };
         let Some(cache) = self.cache_of(&id)? else {
-            return Ok(());
+            return Ok(false);
         };
         let client = self.client_of(&id, &cache.record)?;
         if !client.has_any_keys().await? {
-            return Ok(());
+            return Ok(false);
         }
         match request {
             ReplicaRequest::Succeed => {
@@ -73,13 +74,13 @@ impl AgentHost {
                 self.paths_of(&id)?.hold_data()?;
             }
         }
-        Ok(())
+        Ok(true)
     }
 }
 
 impl Member {
-    /// Sends a request to each replica that has run. One that is down keeps its files when it starts.
-    pub(super) async fn ask_replicas(&self, shard: &Shard, request: ReplicaRequest) {
+    /// Sends a request to each replica that has run. Returns whether any has keys. One that is down keeps its files when it starts.
+    pub(super) async fn ask_replicas(&self, shard: &Shard, request: ReplicaRequest) -> bool {
         let replicas = shard
             .replicas()
             .filter(|(_, it)| it.state == MemberState::Running);
@@ -107,7 +108,13 @@ impl Member {
                     .then_some(())?;
                 Some(
                     caller
-                        .call::<_, ()>(node, address, METHOD, &question, SAVE_WAIT + ANSWER_WAIT)
+                        .call::<_, bool>(
+                            node,
+                            address,
+                            REPLICA_METHOD,
+                            &question,
+                            SAVE_WAIT + ANSWER_WAIT,
+                        )
                         .await,
                 )
             };
@@ -118,7 +125,7 @@ impl Member {
                 )
                 .ok()
         });
-        join_all(asks).await;
+        join_all(asks).await.contains(&Some(true))
     }
 
     /// Counts a replica's data as complete once its damaged primary has said so.

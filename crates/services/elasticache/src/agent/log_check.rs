@@ -17,10 +17,11 @@ use quorate_integrity::{AppendOnlyExtent, damage_in_save, has_checksum, saved_at
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
+use crate::agent::lacking_primary::ReplicaRequest;
 use crate::agent::member::{Member, millis};
 use crate::decide::successor::{FORGOTTEN_LOST_MS, is_watched};
 use crate::events;
-use crate::model::{Cache, Shard};
+use crate::model::{Cache, Member as MemberRecord, MemberState, Shard};
 
 const FORMAT: u32 = 1;
 const RECORD_EVERY: Duration = Duration::from_secs(1);
@@ -121,14 +122,27 @@ impl Member {
         Ok(())
     }
 
-    /// Whether this is a damaged primary that must not start yet: its replicas would copy what it has left.
-    pub(super) fn yields_to_replica(&self, cache: &Cache, shard: &Shard) -> bool {
+    /// Whether this is a primary with damaged files, or none, that must not start yet: its replicas would copy what it has left.
+    pub(super) async fn yields_to_replica(
+        &self,
+        cache: &Cache,
+        shard: &Shard,
+        record: &MemberRecord,
+    ) -> Result<bool, EngineError> {
         let can_fail_over =
             is_watched(cache, shard) || (cache.settings.cluster_mode && shard.members.len() > 1);
-        self.log_state == LogState::Damaged
-            && shard.primary == Some(self.id.member)
-            && can_fail_over
-            && millis(self.down_since) < SUCCESSOR_WAIT_MS
+        if shard.primary != Some(self.id.member)
+            || !can_fail_over
+            || millis(self.down_since) >= SUCCESSOR_WAIT_MS
+        {
+            return Ok(false);
+        }
+        let is_damaged = self.log_state == LogState::Damaged;
+        let is_empty = record.state == MemberState::Running && !self.paths()?.rdb().exists();
+        let has_successor = cache.settings.durable().is_none()
+            && (is_damaged || is_empty)
+            && self.ask_replicas(shard, ReplicaRequest::Succeed).await;
+        Ok(is_damaged || has_successor)
     }
 
     /// Keeps the files with which a replica starts. Damaged ones are retired at once, as an engine may refuse to load them.

@@ -22,7 +22,6 @@ use crate::agent::driver::StepError;
 use crate::agent::engine::{Engine, Server};
 use crate::agent::failing::{Failing, early_end, in_short};
 use crate::agent::host::AgentHost;
-use crate::agent::lacking_primary::ReplicaRequest;
 use crate::agent::log_check::LogState;
 use crate::agent::marker::Marker;
 use crate::agent::metrics::Measured;
@@ -293,12 +292,10 @@ impl Member {
                     self.send_report(shard, EngineState::Down, Some(why));
                     return Ok(Progress::Waiting);
                 }
-                if primary.is_none() && self.yields_to_replica(&cache.record, shard) {
+                if primary.is_none() && self.yields_to_replica(&cache.record, shard, record).await?
+                {
                     let why = String::from("its files are damaged, and a replica may take over");
                     self.send_report(shard, EngineState::Down, Some(why));
-                    if cache.record.settings.durable().is_none() {
-                        self.ask_replicas(shard, ReplicaRequest::Succeed).await;
-                    }
                     return Ok(Progress::Waiting);
                 }
                 let is_restart = primary.is_some() && record.state == MemberState::Running;

@@ -46,6 +46,7 @@ mod wanted;
 pub use assignment::member_folder;
 pub use copies::{COPY_METHOD, CacheCopy, CacheScrub};
 pub use host::{AgentConfig, AgentHost, Installs};
+pub use lacking_primary::{REPLICA_METHOD, ReplicaRequest};
 pub use log_delivery::{CacheLog, CacheLogs};
 pub use retired_snapshot::RETIRED_SNAPSHOT_METHOD;
 pub use run::run_agent;

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_archive::{Archive, ArchiveError, ObjectInfo, ObjectName};
-use quorate_base::UnixMillis;
+use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{CatalogError, Stored};
 use quorate_engines::EngineError;
 use quorate_engines::redis::{AGENT_ACCOUNT, RedisClient, ServerInfo};
@@ -69,6 +69,8 @@ pub(crate) struct Taking {
     name: String,
     attempt: u32,
     object: String,
+    /// The task knows this epoch's roles, and begins anew after a failover.
+    epoch: Epoch,
     task: JoinSet<Result<ObjectInfo, TakeError>>,
 }
 
@@ -84,7 +86,7 @@ impl Member {
             return Ok(());
         };
         let object = snapshot.record.object(&snapshot.id, self.id.shard, attempt);
-        let same = |taking: &&mut Taking| taking.object == object;
+        let same = |taking: &&mut Taking| taking.object == object && taking.epoch == shard.epoch;
         let Some(taking) = self.taking.as_mut().filter(same) else {
             tracing::info!(cache = %cache.id, snapshot = %snapshot.id, attempt, "a snapshot is taken");
             self.taking = Some(Taking {
@@ -92,6 +94,7 @@ impl Member {
                 name: snapshot.id,
                 attempt,
                 object,
+                epoch: shard.epoch,
             });
             return Ok(());
         };

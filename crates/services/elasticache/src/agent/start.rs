@@ -344,7 +344,17 @@ impl Member {
     ) -> Result<(), StepError> {
         let id = self.id.clone();
         let begins = self.engine.as_ref().is_some_and(Engine::begins);
+        let has_lost = self
+            .engine
+            .as_ref()
+            .is_some_and(|it| !it.is_whole && it.role.is_none());
         let change = |cache: &mut Cache| {
+            let shard = cache.topology.shards.get_mut(&id.shard);
+            if let Some(shard) =
+                shard.filter(|it| has_lost && it.primary == Some(id.member) && it.members.len() > 1)
+            {
+                shard.lost_at = Some(UnixMillis::now());
+            }
             if let Some(member) = id.in_cache_mut(cache) {
                 member.runs(listen, restarts, begins, UnixMillis::now());
             }

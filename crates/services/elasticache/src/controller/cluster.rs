@@ -26,8 +26,8 @@ pub(crate) fn plan_cluster(world: &World, stored: &Stored<Cache>) -> Option<Plan
 }
 
 /// Plans designating the replica that becomes a shard's primary without a Redis Cluster election, or withdrawing that designation.
-fn plan_takeover(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
-    let cache = &stored.record;
+pub(crate) fn plan_takeover(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
+    let cache = Some(&stored.record).filter(|cache| cache.settings.cluster_mode)?;
     let shards = cache.topology.shards.keys();
     let reports = shards.map(|number| (*number, world.reports(cache, *number)));
     let (number, named) = decide_takeover(

@@ -4,7 +4,7 @@ use quorate_base::ZoneName;
 use quorate_control::{Endpoint, Plan, Stored, Txn};
 use quorate_kms::Lock;
 
-use crate::controller::cluster::plan_cluster;
+use crate::controller::cluster::{plan_cluster, plan_takeover};
 use crate::controller::endpoints::plan_endpoints;
 use crate::controller::modify::{plan_modification, plan_order};
 use crate::controller::replace::{plan_departure, plan_replacement};
@@ -19,7 +19,9 @@ use crate::model::{Cache, Desired, MemberNumber, Shard, ShardNumber};
 pub(crate) fn plan_cache(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     if let Desired::Deleted { final_snapshot } = &stored.record.desired {
         return match final_snapshot {
-            Some(name) => plan_snapshot(world, stored, name, None),
+            Some(name) => plan_succession(world, stored)
+                .or_else(|| plan_takeover(world, stored))
+                .or_else(|| plan_snapshot(world, stored, name, None)),
             None => plan_removal(world, stored),
         };
     }

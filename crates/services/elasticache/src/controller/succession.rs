@@ -6,12 +6,12 @@ use crate::controller::plan::{change, shard_name};
 use crate::controller::world::World;
 use crate::decide::successor::{decide_replacement_primary, decide_successor};
 use crate::events;
-use crate::model::{Cache, Desired, Order, ShardNumber};
+use crate::model::{Cache, Order, ShardNumber};
 
 /// Designates the replica that becomes primary when no Sentinel can elect one.
 pub(crate) fn plan_succession(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
-    if cache.settings.cluster_mode || cache.desired != Desired::Running {
+    if cache.settings.cluster_mode {
         return None;
     }
     let seen = world.watched(&stored.id);

@@ -7,7 +7,7 @@
 use quorate_base::UnixMillis;
 
 use crate::decide::endpoints::{ObservedState, Sights};
-use crate::model::{Cache, MemberNumber, Shard, ShardNumber, Snapshot, Taker};
+use crate::model::{Cache, Desired, MemberNumber, Shard, ShardNumber, Snapshot, Taker};
 
 /// The most attempts at one shard's snapshot.
 pub const ATTEMPTS_MAX: u32 = 4;
@@ -15,6 +15,8 @@ pub const ATTEMPTS_MAX: u32 = 4;
 pub const RETRY_AFTER_MS: u64 = 1_000;
 /// How long a snapshot waits for a cache node that is able to take it.
 pub const MEMBER_WAIT_MS: u64 = 600_000;
+/// A user who deletes a cache this soon after it has lost data has probably not seen that. Its retired copies would go with it.
+const LOSS_UNNOTICED_MS: u64 = 60_000;
 
 /// The next step of a snapshot in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,6 +45,18 @@ pub fn decide_taking(
         let wanted = shard.slots_wanted.as_ref();
         wanted.is_some_and(|wanted| *wanted != shard.slots)
     });
+    let is_fresh = |at| snapshot.created_at.millis_since(at) < LOSS_UNNOTICED_MS;
+    if cache.desired != Desired::Running
+        && cache
+            .topology
+            .shards
+            .values()
+            .any(|shard| shard.lost_at.is_some_and(is_fresh))
+    {
+        return Taking::Fail(String::from(
+            "a shard has just lost data, which a retired copy may have: see `quorate copies`",
+        ));
+    }
     let mut complete = true;
     for (number, shard) in &cache.topology.shards {
         if snapshot.shards.iter().any(|(taken, ..)| taken == number) {

@@ -61,6 +61,9 @@ pub struct Shard {
     /// Of a durable cache: the replicas that may be promoted.
     #[serde(default, skip_serializing_if = "InSync::is_unused")]
     pub in_sync: InSync,
+    /// When its primary last started with less than it had, and so replaced its replicas' data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_at: Option<UnixMillis>,
 }
 
 /// The replicas whose acknowledgements a durable shard's primary waits for. The primary adds a replica only after it has begun to

@@ -66,7 +66,7 @@ pub(crate) trait InstanceEngine: Sync {
     /// Whether a standby's files lack log that it had received, and that crash recovery does not read.
     async fn lacks_received_log(&self, member: &Member) -> Result<bool, StepError>;
 
-    /// Records what the last checkpoint has made durable, unless that is the one at `recorded`. Returns the one on record.
+    /// Records what the data files have durably. `recorded` is the last call's result, by which the engine skips needless work.
     async fn record_checkpoint(
         &self,
         member: &Member,

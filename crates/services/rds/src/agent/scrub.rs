@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{Work, next_tick};
 use quorate_engines::{EngineError, MemberRole, Request, blocking, durable, millis};
-use quorate_integrity::{BadPage, ExtentCheck, ScrubReport, Scrubber};
+use quorate_integrity::{BadPage, ExtentCheck, PageFault, ScrubReport, Scrubber};
 use quorate_region::transport::{Requester, Router};
 
 use crate::agent::assignment::Assignment;
@@ -248,6 +248,28 @@ impl Member {
             LENGTHS_TIMEOUT,
         );
         matches!(answer.await, Ok(None))
+    }
+
+    /// Fails if the copy that this one would be made from has a bad page. Each attempt would read all of it, and fail there.
+    pub(super) async fn refuse_bad_source(
+        &self,
+        assignment: &Assignment,
+    ) -> Result<(), EngineError> {
+        let Some((node, id)) = self.other_copy(assignment) else {
+            return Ok(());
+        };
+        match self
+            .host
+            .call::<_, Option<BadPage>>(&node, LENGTHS_METHOD, &id, LENGTHS_TIMEOUT)
+            .await
+        {
+            Ok(Some(bad)) if bad.fault == PageFault::Checksum => {
+                Err(EngineError::io(format!("copy the data from {node}"))(
+                    std::io::Error::other(bad.to_string()),
+                ))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The node and the resource id of the copy that this one would be rebuilt from.

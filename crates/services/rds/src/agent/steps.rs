@@ -52,6 +52,7 @@ impl Member {
             MemberStep::Initialize => self.initialize(assignment, facts).await?,
             MemberStep::Copy(upstream) => {
                 self.report_lost_copy(assignment).await?;
+                self.refuse_bad_source(assignment).await?;
                 return engine.copy(self, assignment, &upstream).await;
             }
             MemberStep::Turn(upstream) => {

@@ -13,12 +13,13 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{Progress, Stored};
-use quorate_engines::{MemberMarker, MemberPaths, MemberRole, StopMode};
+use quorate_engines::{EngineError, MemberMarker, MemberPaths, MemberRole, StopMode};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::engine::Server;
 use crate::agent::member::Member;
+use crate::agent::scrub::is_intact;
 use crate::agent::upgrading::{Phase, Upgrading};
 use crate::decide::member::MemberFacts;
 use crate::model::{
@@ -106,7 +107,24 @@ impl Member {
         let place = self.paths.prepare_upgrade(&self.host.account)?;
         self.prepare_place(&place)?;
         let tool = server.upgrade_tool(self, assignment, wanted, &place)?;
-        self.upgrading = Some(Upgrading::begin(tool, place, self.grown.clone()));
+        // The standby and the replicas will be made anew from this copy.
+        let (host, id) = (self.host.clone(), self.resource_id.clone());
+        let verified = async move {
+            let why = match is_intact(&host, &id).await {
+                Ok(true) => return Ok(()),
+                Ok(false) => String::from("the primary's copy is damaged: see `quorate copies`"),
+                Err(error) => error.reason(),
+            };
+            Err(EngineError::io("verify the data")(std::io::Error::other(
+                why,
+            )))
+        };
+        self.upgrading = Some(Upgrading::begin_after(
+            verified,
+            tool,
+            place,
+            self.grown.clone(),
+        ));
         Ok(())
     }
 

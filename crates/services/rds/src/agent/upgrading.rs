@@ -45,10 +45,24 @@ impl Upgrading {
     /// Starts an upgrade with its compatibility check.
     #[must_use]
     pub fn begin(tool: Arc<dyn UpgradeTool>, place: MemberPaths, done: Arc<Notify>) -> Upgrading {
+        Upgrading::begin_after(async { Ok(()) }, tool, place, done)
+    }
+
+    /// The same, once the data has passed a verification.
+    pub(super) fn begin_after(
+        verified: impl Future<Output = Result<(), EngineError>> + Send + 'static,
+        tool: Arc<dyn UpgradeTool>,
+        place: MemberPaths,
+        done: Arc<Notify>,
+    ) -> Upgrading {
         let its_tool = tool.clone();
         let wakeup = done.clone();
         let task = tokio::spawn(async move {
-            let checked = its_tool.check().await;
+            let checked = async {
+                verified.await?;
+                its_tool.check().await
+            }
+            .await;
             wakeup.notify_one();
             checked
         });

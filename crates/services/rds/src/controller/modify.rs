@@ -47,7 +47,8 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Opt
         instance.status,
         Status::Available | Status::StorageFull | Status::IncompatibleParameters | Status::Failed
     );
-    if instance.pending.is_empty() || !able {
+    let calls_off = instance.pending.multi_az == Some(false) && instance.awaits_standby();
+    if instance.pending.is_empty() || !(able || calls_off) {
         return None;
     }
     let password_only = PendingChanges {

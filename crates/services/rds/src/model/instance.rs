@@ -193,6 +193,16 @@ pub enum Desired {
 }
 
 impl Instance {
+    /// Whether a modification waits for a standby. That may never be built, so the user can still turn Multi-AZ off.
+    #[must_use]
+    pub fn awaits_standby(&self) -> bool {
+        self.status == Status::Modifying
+            && self.settings.multi_az
+            && self.topology.is_serving()
+            && !self.topology.in_sync
+            && self.order.is_none()
+    }
+
     /// Builds the catalog record of a new DB instance, in the status `creating`.
     #[must_use]
     pub fn new(

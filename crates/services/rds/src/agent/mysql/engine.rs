@@ -97,21 +97,21 @@ impl InstanceEngine for Mysql {
 
     async fn record_checkpoint(
         &self,
-        _: &Member,
+        member: &Member,
         _: &Assignment,
-        _: Option<u64>,
+        due: Option<u64>,
     ) -> Result<Option<u64>, StepError> {
-        // InnoDB keeps each file's length in its header, and refuses a table that is missing.
-        Ok(None)
+        Ok(member.record_versions(due).await?)
     }
 
     async fn lost_files(
         &self,
-        _: &Member,
+        member: &Member,
         _: &Assignment,
         _: ExtentCheck,
     ) -> Result<Vec<BadPage>, StepError> {
-        Ok(Vec::new())
+        // InnoDB keeps each file's length in its header, and refuses a table that is missing.
+        Ok(member.older_tables().await?)
     }
 
     fn major_version_of(&self, data: &Path) -> Result<Option<String>, EngineError> {
@@ -144,10 +144,12 @@ impl InstanceEngine for Mysql {
         only: Option<&[PathBuf]>,
         _bytes_per_s: u64,
     ) -> Result<Vec<BadPage>, StepError> {
-        match member.host.mysql_server(&member.resource_id) {
-            Some(server) => Ok(server.unopenable_tables(only).await?),
-            None => Ok(Vec::new()),
+        let mut lost = member.older_tables().await?;
+        lost.retain(|bad| only.is_none_or(|only| only.contains(&bad.file)));
+        if let Some(server) = member.host.mysql_server(&member.resource_id) {
+            lost.extend(server.unopenable_tables(only).await?);
         }
+        Ok(lost)
     }
 
     async fn prepare_scrub(&self, _: &Member, _: &Assignment) -> Result<(), StepError> {

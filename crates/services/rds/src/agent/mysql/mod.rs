@@ -9,6 +9,7 @@ mod log_mirror;
 mod seed;
 mod snapshot;
 mod standby;
+mod table_versions;
 
 pub(super) use engine::Mysql;
 pub(super) use log_mirror::{Mirroring, route};

@@ -77,7 +77,7 @@ impl Member {
                 // Delete the failed snapshot that was to supply this follower's initial data, so that its source takes a new one.
                 self.end_seed(&id).await?;
                 Err(StepError::Host(format!(
-                    "the node of {} could not write its data to the archive: see that node's log",
+                    "the node of {} could not take a snapshot of its data: see that node's log",
                     source.0
                 )))
             }

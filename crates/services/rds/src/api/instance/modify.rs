@@ -38,7 +38,8 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     retry(|| async {
         let fleet = Fleet::read(context).await?;
         let stored = fleet.find(context, name)?.clone();
-        if !takes_changes(stored.record.status) {
+        let calls_off = wanted.multi_az == Some(false) && stored.record.awaits_standby();
+        if !takes_changes(stored.record.status) && !calls_off {
             let why = "Database instance is not in available state.";
             return Err(RdsError::InvalidInstanceState(why.to_owned()));
         }

@@ -1,0 +1,65 @@
+//! Records the versions of a member's tables, and verifies them against that record (`docs/design/damage.md`).
+
+use std::time::Instant;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::UnixMillis;
+use quorate_engines::{EngineError, MemberPaths, blocking, durable, millis};
+use quorate_integrity::{BAD_PAGES_MAX, BadPage, InnodbVersions};
+
+use crate::agent::member::Member;
+
+const FORMAT: u32 = 1;
+
+#[derive(Serialize, Deserialize)]
+struct VersionsFile {
+    format: u32,
+    versions: InnodbVersions,
+}
+
+/// A record that is missing or damaged proves nothing. Blocks.
+fn read(paths: &MemberPaths) -> InnodbVersions {
+    let bytes = std::fs::read(paths.checkpoint_extent()).unwrap_or_default();
+    let stored = serde_json::from_slice::<VersionsFile>(&bytes).ok();
+    stored
+        .filter(|it| it.format == FORMAT)
+        .map(|it| it.versions)
+        .unwrap_or_default()
+}
+
+impl Member {
+    /// Brings the record up to date, unless that is not `due` yet. Returns when it is due next: it may take a hundredth of the time.
+    pub(super) async fn record_versions(
+        &self,
+        due: Option<u64>,
+    ) -> Result<Option<u64>, EngineError> {
+        if due > Some(UnixMillis::now().0) {
+            return Ok(due);
+        }
+        let (paths, host) = (self.paths.clone(), self.host.clone());
+        let record = move || {
+            let (began, known) = (Instant::now(), read(&paths));
+            let versions = known.advanced(&paths.data())?;
+            if versions != known {
+                let text = serde_json::to_vec(&VersionsFile {
+                    format: FORMAT,
+                    versions,
+                })?;
+                durable::write_atomically(&paths.checkpoint_extent(), &text, 0o600, &host.account)?;
+            }
+            Ok(Some(UnixMillis::now().0 + millis(began.elapsed() * 100)))
+        };
+        blocking(record)
+            .await
+            .map_err(EngineError::io("record the tables' versions"))
+    }
+
+    pub(super) async fn older_tables(&self) -> Result<Vec<BadPage>, EngineError> {
+        let paths = self.paths.clone();
+        let lost = blocking(move || read(&paths).losses(&paths.data())).await;
+        let mut lost = lost.map_err(EngineError::io("verify the tables' versions"))?;
+        lost.truncate(BAD_PAGES_MAX);
+        Ok(lost)
+    }
+}
