@@ -102,7 +102,9 @@ mod tests {
         let mut page = [7; PAGE_BYTES];
         let sum = checksum(&page, 3);
         page[8..10].copy_from_slice(&sum.to_ne_bytes());
-        let is_intact = PostgresPages.check_of(Path::new("1"), &page).unwrap();
+        let is_intact = PostgresPages
+            .check_of(Path::new("base/5/1"), &page)
+            .unwrap();
         assert!(is_intact(3, &page) && is_intact(3, &[0; PAGE_BYTES]));
         assert!(!is_intact(4, &page));
         page[8_000] ^= 1;
