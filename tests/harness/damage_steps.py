@@ -33,8 +33,8 @@ def shops(rds):
 
 def data_of(database, role):
     region = database.region
-    (data,) = region.node_folder(faults.member(region, database.identifier, role)["node"]).glob("members/*/data")
-    return data
+    node = region.node_folder(faults.member(region, database.identifier, role)["node"])
+    return node / "members" / Rds(region).describe(database.identifier)["DbiResourceId"] / "data"
 
 
 def table_file(database, role):
