@@ -331,6 +331,28 @@ def test_large_messages_pass_both_ways(proxy):
     assert hash(proxy.database.one("select %s as text", text)) == hash(text)
 
 
+def test_tls_records_are_no_larger_than_older_libpqs_read_whole(proxy):
+    proxy.wait_available()
+    query, answer_bytes = "select repeat('x', 40000)", 40_000
+    with contextlib.closing(raw_mysql(proxy) if proxy.is_mysql else proxy.database.connect()) as session:
+        if proxy.is_mysql:
+            session._execute_command(COMMAND.COM_QUERY, query)
+        else:
+            session.pgconn.send_query(query.encode())
+        with socket.socket(fileno=os.dup(session._sock.fileno() if proxy.is_mysql else session.fileno())) as wire:
+
+            def peek():
+                return wire.recv(2 * answer_bytes, socket.MSG_PEEK)
+
+            until(lambda: len(peek()) > answer_bytes, 20, "the answer has come", quiet=(BlockingIOError,))
+            records = peek()
+    while len(records) >= 5:
+        kind, _, length = struct.unpack_from(">BHH", records)
+        # Encryption adds up to 24 bytes.
+        assert kind == 23 and length <= 8192 + 24
+        records = records[5 + length :]
+
+
 def test_a_batch_of_statements_stops_at_its_error(proxy):
     proxy.direct.ask("create table batch (n int primary key)")
     numbers = [*range(2_000), 0, 2_000]

@@ -109,6 +109,7 @@ impl GatewayServices for Services {
         config.alpn_protocols = vec![b"postgresql".to_vec()];
         // Send no TLS session tickets: drivers seldom resume a session.
         config.send_tls13_tickets = 0;
+        config.max_fragment_size = Some(quorate_postgres::TLS_RECORD_BYTES_MAX);
         Arc::new(config).into()
     }
 

@@ -87,3 +87,6 @@ pub const ADMIN_DATABASE: &str = "rdsadmin";
 pub const REPLICATION_ROLE: &str = "rdsrepladmin";
 /// The role whose members log in with tokens, where the instance offers that.
 pub const TOKEN_ROLE: &str = "rds_iam";
+/// The largest TLS record that libpq reads whole. It leaves the rest of a larger one in OpenSSL's buffer, and then waits on the
+/// socket for ever. PostgreSQL sends none larger, and nor may anything that stands in for it.
+pub const TLS_RECORD_BYTES_MAX: usize = 8 << 10;

@@ -14,7 +14,7 @@ use quorate_base::Epoch;
 use quorate_base::RegionName;
 use quorate_control::View;
 use quorate_neighbours::Neighbour;
-use quorate_postgres::REPLICATION_ROLE;
+use quorate_postgres::{REPLICATION_ROLE, TLS_RECORD_BYTES_MAX};
 use quorate_region::{EngineIssuer, IssuedCertificate};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -217,14 +217,12 @@ fn acceptor(issued: &IssuedCertificate) -> Result<TlsAcceptor, TlsError> {
     let (roots, chain, key) = parts(issued)?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build()?;
-    let config =
-        ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-    Ok(Arc::new(
-        config
-            .with_client_cert_verifier(verifier)
-            .with_single_cert(chain, key)?,
-    )
-    .into())
+    let mut config = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()?
+        .with_client_cert_verifier(verifier)
+        .with_single_cert(chain, key)?;
+    config.max_fragment_size = Some(TLS_RECORD_BYTES_MAX);
+    Ok(Arc::new(config).into())
 }
 
 fn connector(issued: &IssuedCertificate) -> Result<TlsConnector, TlsError> {
