@@ -126,6 +126,16 @@ def test_a_durable_shard_goes_on_from_a_replica_that_is_behind_if_the_operator_s
     region.run("wait", within=120)
 
 
+def test_a_finding_ends_when_the_files_are_written_anew(region, caches):
+    filled(caches, "mended")
+    save_all(region)
+    file = primarys_folder(region, "mended") / "data/dump.rdb"
+    flip(file, content(file).index(b"full"))
+    scrub = region.run("scrub", "mended", check=False)
+    assert scrub.returncode != 0 and "dump.rdb" in scrub.stdout, scrub
+    until(lambda: {row["health"] for row in copies(region, "mended")} == {"running", "in sync"}, 60, "no copy is damaged")
+
+
 def test_a_lost_marker_costs_no_keys(region, caches):
     group = filled(caches, "marker", replicas=0)
     marker = primarys_folder(region, "marker") / "member.json"

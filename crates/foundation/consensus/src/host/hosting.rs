@@ -59,6 +59,7 @@ pub struct Host {
     snapshots: Arc<SnapshotSender>,
     kept: KeptSnapshots,
     log: Arc<SharedLog>,
+    log_folder: PathBuf,
     config: HostConfig,
     raft_config: Arc<Config>,
     starting: Mutex<HashSet<GroupId>>,
@@ -179,6 +180,7 @@ impl Host {
             snapshots: Arc::new(snapshots),
             kept,
             log: Arc::new(log),
+            log_folder: log_folder(folder),
             config,
             raft_config: Arc::new(raft_config),
             starting: Mutex::default(),
@@ -242,6 +244,9 @@ impl Host {
         let opened = move || open_replica(id, own, shared, &kept, &*opening, birth);
         let opened = blocking::run(opened).await;
         let (log, mark) = opened.map_err(unavailable)??;
+        if mark.last < log.purged() {
+            return Err(self.stop_as_damaged(id));
+        }
         let cell = self.make_cell(id, machine, origin, log, mark).await?;
         if self.closed.load(Ordering::SeqCst) {
             cell.stop().await;
@@ -264,6 +269,17 @@ impl Host {
             }
         }
         Ok(HostedGroup { cell })
+    }
+
+    /// Stops the host for a replica whose state has lost entries that were flushed and then purged. That replica could win an
+    /// election by its log, and would never serve.
+    fn stop_as_damaged(&self, id: GroupId) -> GroupError {
+        let why = format!("the state of {id} ends before its log begins");
+        if let Err(error) = quorate_journal::note_damage(&self.log_folder, &why) {
+            tracing::error!(%error, why, "damage cannot be recorded");
+        }
+        self.poison.set(&why);
+        unavailable(why)
     }
 
     fn begin_start(&self, id: GroupId) -> Result<Starting<'_>, GroupError> {
@@ -464,6 +480,10 @@ fn open_replica(
     Ok((log, mark))
 }
 
+fn log_folder(folder: &Path) -> PathBuf {
+    folder.join("log")
+}
+
 fn snapshot_folder(folder: &Path) -> PathBuf {
     folder.join("snapshots")
 }
@@ -484,7 +504,7 @@ async fn open_folder(
     let open = move || {
         std::fs::create_dir_all(&folder).map_err(unavailable)?;
         let log =
-            SharedLog::open(&folder.join("log"), &cipher, poison, faults).map_err(unavailable)?;
+            SharedLog::open(&log_folder(&folder), &cipher, poison, faults).map_err(unavailable)?;
         let incoming = Incoming::open(&snapshot_folder(&folder), &cipher).map_err(unavailable)?;
         let kept = KeptSnapshots::open(&kept_folder(&folder), &cipher).map_err(unavailable)?;
         Ok((log, incoming, kept))

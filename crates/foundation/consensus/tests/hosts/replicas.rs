@@ -65,6 +65,35 @@ async fn a_replica_that_was_away_past_the_purge_gets_a_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_state_that_ends_before_its_log_begins_is_damage() {
+    let mut world = World::start(3, short_log()).await;
+    let mut trio = Trio::start(&world, 1, 0).await;
+    trio.write("early=1").await;
+    trio.until_applied(2, "early", "1").await;
+    let (state, mark) = trio.machines[2].snapshot();
+    // The third flush follows the purge that the second allowed.
+    for n in 0.. {
+        trio.write(&format!("k{n}={n}")).await;
+        if n > 60 && trio.machines[2].flushes.load(Ordering::SeqCst) > 3 {
+            break;
+        }
+    }
+    trio.crash(&mut world, 2).await;
+    let older = Arc::new(Map::default());
+    older.load(&state, &mark);
+    world.start_host(2).await;
+    let (id, origin) = (trio.id, Some(world.origin(0)));
+    let started = world.on(2, |host| async move {
+        host.start_group(id, older, origin).await.map(drop)
+    });
+    assert!(started.await.is_err());
+    let noted = quorate_journal::damage_in(&world.host_folder(2).join("log"));
+    assert_eq!(noted, Some(world.host(2).stopped().await));
+    trio.write("late=1").await;
+    world.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lost_node_is_replaced_by_another() {
     let mut world = World::start(4, short_log()).await;
     let mut trio = Trio::start(&world, 1, 0).await;
