@@ -217,6 +217,22 @@ def wait_checkpoint_recorded(database, role):
     until(lambda: f'"redo":{redo},'.encode() in content(record), 20, "the checkpoint is recorded")
 
 
+def test_a_standby_leads_although_tables_were_dropped_since_its_checkpoint(region, rds, shop):
+    database = shop()
+    for name in ("early", "late"):
+        database.ask(f"create table {name} as select * from sales")
+    wait_checkpoint_recorded(database, "standby")
+    primary, standby = faults.wait_in_sync(region, database.identifier)
+    database.ask("drop table early")
+    # The agent checks the lengths every ten seconds, and then searches only the later WAL.
+    holds(lambda: not any("damaged" in it for it in rds.events(database.identifier)), 12, "no damage", pause=1)
+    database.ask("truncate late")
+    region.zone("kill", primary)
+    faults.wait_primary(region, database.identifier, standby)
+    database.wait("select count(*) from sales", ROWS, 60)
+    assert [event for event in rds.events(database.identifier) if "damaged" in event] == []
+
+
 @pytest.mark.parametrize("harm", ["short", "commits"])
 def test_a_standby_that_has_lost_pages_hands_back_instead_of_leading(region, rds, shop, harm):
     database = shop()

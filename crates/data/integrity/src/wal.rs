@@ -49,7 +49,7 @@ impl<'a> WalFiles<'a> {
         }
     }
 
-    /// Has the scan hand the intact records to a search, if there is one.
+    /// Has the scan hand the intact records to a search, if there is one. It then looks for no hole.
     #[must_use]
     pub fn with_search(self, search: Option<&'a mut RemovalSearch>) -> WalFiles<'a> {
         WalFiles { search, ..self }
@@ -68,7 +68,7 @@ impl<'a> WalFiles<'a> {
             (end, last) = (record.end, Some(record.at));
         }
         Ok(LogScan {
-            has_hole: self.has_record_beyond(end)?,
+            has_hole: self.search.is_none() && self.has_record_beyond(end)?,
             // At a page's boundary, PostgreSQL reports the position after the next header.
             end: end + u64::from(end.is_multiple_of(PAGE_BYTES)) * LONG_HEADER_BYTES,
         })

@@ -42,18 +42,31 @@ pub fn scan_wal(
     scan_and_search(data, control, start, None)
 }
 
-/// Those of these files that the WAL since the last checkpoint drops or truncates; all of them if that cannot be told. Blocks.
+/// What is known of the files that a running server's WAL has dropped or truncated since a checkpoint. With it, a promotion reads
+/// only the last seconds of the WAL.
+#[derive(Debug, Clone, Default)]
+pub struct KnownRemovals {
+    /// The checkpoint's position.
+    pub redo: u64,
+    /// The files that the WAL since then accounts for.
+    pub files: BTreeSet<PathBuf>,
+    /// All other files were whole when a follower had replayed this far.
+    pub others_whole_at: Option<WalPosition>,
+}
+
+/// Those of these files that the WAL from the record at `start` on drops or truncates; all of them if that cannot be told. Blocks.
 ///
 /// # Errors
 /// [`EngineError::Io`].
 pub fn removed_by_wal(
     data: &Path,
     control: &ControlData,
+    start: WalPosition,
     files: &[PathBuf],
 ) -> Result<BTreeSet<PathBuf>, EngineError> {
     let mut search = RemovalSearch::of(files);
     Ok(
-        match scan_and_search(data, control, control.redo, Some(&mut search))? {
+        match scan_and_search(data, control, start, Some(&mut search))? {
             Some(_) => search.removed,
             None => files.iter().cloned().collect(),
         },

@@ -41,6 +41,8 @@ pub struct RunningPostgres {
     pending: Mutex<(String, Vec<String>)>,
     /// When a follower was last seen to have applied all that it knew of.
     pub(crate) caught_up_at: Mutex<Option<Instant>>,
+    /// The result of the last check of its files' lengths.
+    pub removals: Mutex<crate::KnownRemovals>,
 }
 
 /// A newly started server's process, with the paths and settings that it was started with.
@@ -84,6 +86,7 @@ impl RunningPostgres {
             refused: Mutex::default(),
             pending: Mutex::default(),
             caught_up_at: Mutex::default(),
+            removals: Mutex::default(),
         }
     }
 

@@ -1,12 +1,14 @@
 //! Records the extent of a member's files at each checkpoint, and verifies them against it (`docs/design/damage.md`).
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use quorate_engines::{EngineError, Request, blocking, durable};
 use quorate_integrity::{BadPage, Checkpoint, CheckpointExtent, ExtentCheck};
-use quorate_postgres::removed_by_wal;
+use quorate_postgres::{KnownRemovals, removed_by_wal};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
@@ -104,28 +106,59 @@ impl Member {
         let Some(extent) = self.checkpoint_extent().await else {
             return Ok(Vec::new());
         };
-        let (data, redo) = (self.paths.data(), extent.redo);
+        let server = self.host.postgres_server(&self.resource_id).ok();
+        // A file can have its length and still lack a page, so only checks of lengths build on each other.
+        let server = server.filter(|_| check == ExtentCheck::Lengths);
+        let (mut known, mut replayed) = (KnownRemovals::default(), None);
+        if let Some(server) = &server {
+            known = server.removals.lock().await.clone();
+            // A server that does not answer yet has its WAL read from the earlier position next time.
+            replayed = server.flushed_wal().await.ok().and_then(|it| it.replayed);
+        }
+        if known.redo != extent.redo {
+            known = KnownRemovals {
+                redo: extent.redo,
+                ..KnownRemovals::default()
+            };
+        }
+        let data = self.paths.data();
         let losses = blocking(move || extent.losses(&data, check));
         let mut lost = losses
             .await
             .map_err(EngineError::io("verify the extent of the files"))?;
-        if lost.is_empty() {
-            return Ok(lost);
+        lost.retain(|bad| !known.files.contains(&bad.file));
+        if !lost.is_empty() {
+            let Some(removed) = self.removed_among(assignment, &known, &lost).await? else {
+                return Ok(Vec::new());
+            };
+            lost.retain(|bad| !removed.contains(&bad.file));
+            known.files.extend(removed);
         }
-        let tools = self.tools(assignment)?;
-        let control = tools.controldata().await?;
-        if control.redo.0 != redo {
-            return Ok(Vec::new());
+        if let Some(server) = server.filter(|_| lost.is_empty()) {
+            known.others_whole_at = replayed.or(known.others_whole_at);
+            *server.removals.lock().await = known;
         }
-        let (data, files) = (
-            self.paths.data(),
-            Vec::from_iter(lost.iter().map(|bad| bad.file.clone())),
-        );
-        let removed = read_log(move || removed_by_wal(&data, &control, &files)).await?;
-        // A later checkpoint removes the WAL that would account for a file.
-        let is_current = tools.controldata().await?.redo.0 == redo;
-        lost.retain(|bad| is_current && !removed.contains(&bad.file));
         lost.truncate(quorate_integrity::BAD_PAGES_MAX);
         Ok(lost)
+    }
+
+    /// Those of the lost files that the WAL drops or truncates. None if a later checkpoint may have removed that WAL.
+    async fn removed_among(
+        &self,
+        assignment: &Assignment,
+        known: &KnownRemovals,
+        lost: &[BadPage],
+    ) -> Result<Option<BTreeSet<PathBuf>>, StepError> {
+        let tools = self.tools(assignment)?;
+        let control = tools.controldata().await?;
+        if control.redo.0 != known.redo {
+            return Ok(None);
+        }
+        let start = known.others_whole_at.unwrap_or(control.redo);
+        let data = self.paths.data();
+        let files = Vec::from_iter(lost.iter().map(|bad| bad.file.clone()));
+        let removed = read_log(move || removed_by_wal(&data, &control, start, &files)).await?;
+        let is_current = tools.controldata().await?.redo.0 == known.redo;
+        Ok(is_current.then_some(removed))
     }
 }

@@ -285,9 +285,22 @@ impl Member {
         let Some((replayed, flushed)) = waiting else {
             return Ok(None);
         };
-        let control = self.tools(assignment)?.controldata().await?;
-        let data = self.paths.data();
-        let scan = read_log(move || scan_wal(&data, &control, replayed)).await?;
+        let scan = async {
+            let control = self.tools(assignment)?.controldata().await?;
+            let data = self.paths.data();
+            read_log(move || scan_wal(&data, &control, replayed)).await
+        };
+        // The promotion waits for the replay anyway, which is most often done before the scan has begun.
+        let replay = async {
+            while server.flushed_wal().await?.replayed < Some(flushed) {
+                tokio::time::sleep(REPLAY_POLL_EVERY).await;
+            }
+            Ok::<_, StepError>(None)
+        };
+        let scan = tokio::select! {
+            scan = scan => scan?,
+            replayed = replay => replayed?,
+        };
         let Some(scan) = scan.filter(|scan| scan.end < flushed.0) else {
             return Ok(None);
         };
@@ -337,6 +350,8 @@ impl Member {
         Ok(self.mark(assignment, &facts.own, MemberRole::Primary)?)
     }
 }
+
+const REPLAY_POLL_EVERY: Duration = Duration::from_millis(2);
 
 /// How long a promotion may take.
 const PROMOTE_TIMEOUT: Duration = Duration::from_secs(600);
