@@ -25,6 +25,9 @@ use crate::host::kept_snapshot::KeptSnapshots;
 use crate::host::log::{GroupLog, LogDisk, SharedLog};
 use crate::host::machine::DurableMachine;
 use crate::host::network::Network;
+use crate::host::opening::{
+    kept_folder, log_folder, open_folder, open_replica, snapshot_folder, unavailable,
+};
 use crate::host::poison::Poison;
 use crate::host::poll::LeaderWatch;
 use crate::host::post::Hub;
@@ -66,10 +69,6 @@ pub struct Host {
     flush: Arc<Notify>,
     closed: AtomicBool,
     tasks: tokio::sync::Mutex<JoinSet<()>>,
-}
-
-fn unavailable(e: impl std::fmt::Display) -> GroupError {
-    GroupError::Unavailable(e.to_string())
 }
 
 /// Configures openraft without its own timers: this crate starts elections, and heartbeats between hosts show that a leader is
@@ -441,73 +440,4 @@ impl Host {
             tracing::warn!(error = %e, "the groups' log did not stop cleanly");
         }
     }
-}
-
-/// Opens a replica's log and reads its applied position, after finishing any interrupted snapshot install. Blocks.
-fn open_replica(
-    id: GroupId,
-    own: VoterId,
-    shared: Arc<SharedLog>,
-    kept: &KeptSnapshots,
-    machine: &dyn DurableMachine,
-    birth: Option<Mark>,
-) -> Result<(GroupLog, Mark), GroupError> {
-    let log = GroupLog::open(id, own, shared).map_err(unavailable)?;
-    if let Err(e) = kept.load(id, machine) {
-        // A snapshot that cannot be installed is not fatal if the old state is intact: the leader will send another.
-        tracing::error!(group = %id, error = %e, "a stored snapshot cannot be loaded");
-    }
-    if !machine.is_complete() {
-        let why = "its state was discarded for a snapshot that cannot be loaded";
-        return Err(unavailable(why));
-    }
-    let mark = match (machine.mark().map_err(unavailable)?, birth) {
-        (Some(bytes), _) => Mark::from_bytes(&bytes).map_err(unavailable)?,
-        (None, Some(birth)) => {
-            // Record the applied position now: a snapshot sent before the first entry is applied needs one.
-            machine.apply(&[], &birth.to_bytes()).map_err(unavailable)?;
-            birth
-        }
-        (None, None) => Mark::default(),
-    };
-    // The state machine may be ahead of the log, after a snapshot install or because it was created with an initial state.
-    if !log.reaches(mark.last).map_err(unavailable)? {
-        machine.flush().map_err(unavailable)?;
-        log.note_flushed(&mark.meta()).map_err(unavailable)?;
-        log.begin_behind(mark.last).map_err(unavailable)?;
-    }
-    kept.drop_kept(id).map_err(unavailable)?;
-    Ok((log, mark))
-}
-
-fn log_folder(folder: &Path) -> PathBuf {
-    folder.join("log")
-}
-
-fn snapshot_folder(folder: &Path) -> PathBuf {
-    folder.join("snapshots")
-}
-
-fn kept_folder(folder: &Path) -> PathBuf {
-    folder.join("kept")
-}
-
-async fn open_folder(
-    folder: &Path,
-    poison: &Arc<Poison>,
-    config: &HostConfig,
-) -> Result<(SharedLog, Incoming, KeptSnapshots), GroupError> {
-    let folder = folder.to_owned();
-    let poison = poison.clone();
-    let faults = config.faults.clone();
-    let cipher = config.cipher.clone();
-    let open = move || {
-        std::fs::create_dir_all(&folder).map_err(unavailable)?;
-        let log =
-            SharedLog::open(&log_folder(&folder), &cipher, poison, faults).map_err(unavailable)?;
-        let incoming = Incoming::open(&snapshot_folder(&folder), &cipher).map_err(unavailable)?;
-        let kept = KeptSnapshots::open(&kept_folder(&folder), &cipher).map_err(unavailable)?;
-        Ok((log, incoming, kept))
-    };
-    blocking::run(open).await.map_err(unavailable)?
 }

@@ -33,6 +33,7 @@ mod log;
 mod machine;
 mod messages;
 mod network;
+mod opening;
 mod poison;
 mod poll;
 mod post;
