@@ -157,6 +157,14 @@ impl RedisClient {
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
             pipeline.add_command(command(&words));
         }
+        self.ask_pipeline(&pipeline, doing).await
+    }
+
+    pub(crate) async fn ask_pipeline<T: FromRedisValue>(
+        &self,
+        pipeline: &Pipeline,
+        doing: &str,
+    ) -> Result<Vec<T>, EngineError> {
         if pipeline.is_empty() {
             return Ok(Vec::new());
         }

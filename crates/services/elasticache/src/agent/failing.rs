@@ -13,7 +13,7 @@ use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::agent::wanted;
 use crate::events;
-use crate::model::{Cache, Member as MemberRecord, Shard};
+use crate::model::{Cache, Member as MemberRecord, Shard, Status};
 use crate::offerings::Directive;
 
 /// The initial backoff; it doubles with each attempt.
@@ -108,6 +108,12 @@ impl Member {
             failing.why
         );
         self.host.record_event(cache, &message).await?;
+        let note = |cache: &mut Cache| {
+            if matches!(cache.status, Status::Modifying | Status::Rebooting) {
+                cache.status_detail = Some(message.clone());
+            }
+        };
+        self.host.change(cache, None, note).await?;
         failing.is_notified = true;
         Ok(())
     }

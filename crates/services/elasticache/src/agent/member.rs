@@ -61,6 +61,8 @@ pub(crate) struct Member {
     pub(crate) lost_since: Option<Instant>,
     /// In cluster mode: whether the engine sees slots that no node serves.
     pub(crate) uncovered: bool,
+    /// See [`MemberReport::measured_for`](crate::model::MemberReport::measured_for).
+    pub(crate) measured_for: Option<String>,
     /// Since when the engine's replication role has differed from the one in the catalog record.
     contradicts_since: Option<Instant>,
     /// Since when a restart of the cache node's server has been pending.
@@ -105,6 +107,7 @@ impl Member {
             last_copy_at: None,
             lost_since: None,
             uncovered: false,
+            measured_for: None,
             contradicts_since: None,
             due_since: None,
             followed_since: None,

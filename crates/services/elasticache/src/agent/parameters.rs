@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use quorate_control::Stored;
 
+use crate::agent::assignment::MemberId;
 use crate::agent::driver::StepError;
 use crate::agent::engine::{Engine, Server};
 use crate::agent::member::Member;
 use crate::agent::wanted;
 use crate::events;
-use crate::model::{Cache, Member as MemberRecord, ParametersApplied, settings_digest};
+use crate::model::{Cache, Member as MemberRecord, Order, ParametersApplied, settings_digest};
 use crate::offerings::Directive;
 
 impl Member {
@@ -33,6 +34,10 @@ impl Member {
         };
         let pending_reboot = at_start(&directives) != at_start(&engine.started_with);
         let refused_before = engine.refused.clone();
+        if awaits_restart(cache, &self.id, record, engine.started) {
+            // The record may name the next version already, whose parameters this engine would refuse.
+            directives.retain(|new| engine.directives.iter().any(|known| known.name == new.name));
+        }
         engine.give(directives).await;
         let mut accounts_refused = None;
         // Read the revision of the cache's users before the users themselves. The accounts sent to the server are then at least as
@@ -98,6 +103,11 @@ impl Member {
         };
         Ok(self.host.change(stored, message.as_deref(), change).await?)
     }
+}
+
+fn awaits_restart(cache: &Cache, id: &MemberId, record: &MemberRecord, started: u32) -> bool {
+    let is_own = |order: &Order| matches!(order, Order::Reboot(shard, members) if *shard == id.shard && members.contains(&id.member));
+    record.restarts != started || cache.orders.iter().any(is_own)
 }
 
 impl Engine {

@@ -17,7 +17,8 @@ use quorate_engines::redis::{ClusterNode, ClusterNodeId, RedisClient, SlotOrder}
 use crate::agent::driver::StepError;
 use crate::agent::engine::Engine;
 use crate::agent::member::Member;
-use crate::decide::slots::slots_of;
+use crate::decide::fit::{decide_space, keep_slots};
+use crate::decide::slots::{slots_of, without};
 use crate::model::{self, Cache, SlotRange};
 
 /// The most non-empty slots that one step migrates, as each may have many keys.
@@ -110,14 +111,51 @@ impl Member {
         let here = SlotOrder::Node(&own.id);
         target.client.set_slots(&orphans, here).await?;
         let (empty, keyed) = step.inspect(&ours).await?;
+        let own_shard = cache.record.topology.shards.get(&self.id.shard);
+        let leaves = own_shard.is_some_and(|it| it.slots_wanted == Some(Vec::new()));
+        // More shards have more space, and a cache that evicts by design must be able to grow. A serverless one's limit follows its data.
+        let mut space = if leaves && !cache.record.settings.is_serverless() {
+            step.space(own, &cache.record).await?
+        } else {
+            Space::default()
+        };
         // Slots with keys go first: one that was half migrated when its primary died is unavailable until it is done.
         for slot in keyed.into_iter().take(KEYED_SLOTS_MAX) {
+            if !space.admits(&step, slot).await? {
+                return self.keep_remaining_slots(cache, step.from, address).await;
+            }
             step.carry_over(slot).await?;
         }
         step.give_empty(&empty).await?;
         tracing::info!(cache = %cache.id, member = %self.id.folder(), first = slots.first(), count = slots.len(), %address, "slots moved");
         self.cluster.target = Some(target);
         Ok(())
+    }
+
+    /// Ends this shard's part of a resharding, because the engine at `full` would have to evict keys.
+    async fn keep_remaining_slots(
+        &self,
+        cache: &Stored<Cache>,
+        client: &RedisClient,
+        full: SocketAddr,
+    ) -> Result<(), StepError> {
+        let nodes = client.cluster_nodes().await?;
+        let own = nodes.iter().filter(|node| node.myself && node.leads);
+        let slots = own
+            .flat_map(|node| &node.slots)
+            .map(|&(first, last)| SlotRange { first, last });
+        let slots = Vec::from_iter(slots);
+        let mut shards = cache.record.topology.shards.iter();
+        let full = shards.find_map(|(number, shard)| shard.member_at(full).map(|_| number.0));
+        let message = format!(
+            "Resharding has stopped, and shard {:04} keeps {} slots: shard {:04} has insufficient memory for their keys. Select a larger \
+             node type or reduce the memory usage, and retry",
+            self.id.shard.0,
+            slots_of(&slots).len(),
+            full.unwrap_or_default()
+        );
+        let keep = |cache: &mut Cache| keep_slots(cache, (self.id.shard, self.id.member), &slots);
+        Ok(self.host.change(cache, Some(&message), keep).await?)
     }
 
     /// Claims slots that all other shards have given away, once each of their primaries confirms that. A newly elected primary may
@@ -171,7 +209,47 @@ impl Member {
     }
 }
 
+/// The memory that a migration's target has left during one step.
+#[derive(Default)]
+struct Space {
+    /// None if everything fits.
+    free: Option<u64>,
+    /// The slots that are half migrated. They must go on, as their keys are in two places.
+    open: Vec<u16>,
+}
+
+impl Space {
+    async fn admits(&mut self, step: &Move<'_>, slot: u16) -> Result<bool, StepError> {
+        let Some(free) = self.free.filter(|_| !self.open.contains(&slot)) else {
+            return Ok(true);
+        };
+        let left = free.checked_sub(step.from.slot_bytes(slot).await?);
+        self.free = left.or(self.free);
+        Ok(left.is_some())
+    }
+}
+
 impl Move<'_> {
+    async fn space(&self, own: &ClusterNode, cache: &Cache) -> Result<Space, StepError> {
+        let (ours, theirs) = (self.from.memory().await?, self.to.client.memory().await?);
+        let slots = own
+            .slots
+            .iter()
+            .map(|&(first, last)| SlotRange { first, last });
+        let slots = Vec::from_iter(slots);
+        let mut shards = cache.topology.shards.values();
+        let taker = shards.find(|shard| shard.member_at(self.to.address).is_some());
+        let wanted = taker
+            .and_then(|shard| shard.slots_wanted.clone())
+            .unwrap_or_default();
+        let all = slots_of(&slots).len();
+        let going = all - slots_of(&without(&slots, wanted)).len();
+        Ok(Space {
+            free: decide_space(ours.data, (going, all), theirs.free),
+            open: own.migrating.iter().map(|(slot, _)| *slot).collect(),
+        })
+    }
+
     /// Reassigns the empty slots in one batch, since engines write a file for each command. A slot that got keys meanwhile waits
     /// for the next step.
     async fn give_empty(&self, slots: &[u16]) -> Result<(), StepError> {

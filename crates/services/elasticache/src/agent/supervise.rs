@@ -77,6 +77,14 @@ impl Member {
             Some(info) if info.replica.is_some() => EngineState::Following,
             _ => EngineState::Leading,
         };
+        let (pending, settings) = (&cache.record.pending, &cache.record.settings);
+        self.measured_for = Some(
+            pending
+                .node_type
+                .as_ref()
+                .unwrap_or(&settings.node_type)
+                .clone(),
+        );
         self.send_report(shard, state, detail);
         self.report_metrics(cache, shard).await;
         // Keep polling often in cluster mode and for a serverless cache. Only polling detects a Redis Cluster election, or a change
@@ -132,6 +140,7 @@ impl Member {
                 }),
             offset: info.map_or(0, |info| info.offset),
             memory_bytes: info.map_or(0, |info| info.memory_bytes),
+            measured_for: self.measured_for.clone(),
             primary_lost: self.lost_since.is_some(),
             primary_lost_ms: self.lost_since.map_or(0, millis),
             primary_dead: self.death_watch.primary_dead,
@@ -147,6 +156,7 @@ impl Member {
                 || reported.primary_lost != report.primary_lost
                 || reported.primary_dead != report.primary_dead
                 || reported.uncovered != report.uncovered
+                || reported.measured_for != report.measured_for
         });
         let key = MemberReport::key(&self.id.resource_id, self.id.shard, self.id.member);
         let bytes = serde_json::to_vec(&report).expect("reports are plain data");

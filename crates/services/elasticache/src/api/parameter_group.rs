@@ -369,10 +369,37 @@ async fn change(
         let mut group = stored.record.clone();
         edit(&mut group)?;
         check_cluster_mode(context, &stored.id, &group).await?;
+        let caches = Caches::read(context).await?;
+        for cache in caches
+            .all()
+            .filter(|it| it.record.settings.parameter_group == stored.id)
+        {
+            keep_databases(&cache.record, Some(&stored.record), Some(&group))?;
+        }
         context.commit(Txn::new().replace(&stored, &group)).await?;
         Ok(vec![Element::text("CacheParameterGroupName", stored.id)])
     })
     .await
+}
+
+/// Refuses parameters with fewer databases than a cache has: its engine would not start on a key in one of the others. A default
+/// group has no record.
+pub(crate) fn keep_databases(
+    cache: &Cache,
+    now: Option<&ParameterGroup>,
+    next: Option<&ParameterGroup>,
+) -> Result<()> {
+    const DEFAULT: u64 = 16;
+    let [now, next] = [now, next].map(|group| {
+        let set = group.and_then(|it| it.settings.get("databases")?.parse().ok());
+        set.unwrap_or(DEFAULT)
+    });
+    if next >= now || cache.settings.cluster_mode {
+        return Ok(());
+    }
+    refused(format!(
+        "The parameter databases cannot go from {now} to {next} for an existing cache, whose keys may be in any of them."
+    ))
 }
 
 /// Refuses a group whose `cluster-enabled` contradicts a cache that uses it.

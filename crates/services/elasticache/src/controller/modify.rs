@@ -7,10 +7,12 @@ use crate::controller::plan::{change, shard_name};
 use crate::controller::snapshots::plan_snapshot;
 use crate::controller::succession::plan_test_failover;
 use crate::controller::world::World;
+use crate::decide::fit::memory_limit;
 use crate::decide::status::unsettled;
 use crate::decide::successor::is_primary_gone;
 use crate::model::{
-    Cache, CacheKind, MemberNumber, Order, PendingChanges, ShardNumber, Status, Transit,
+    Cache, CacheKind, EngineState, MemberNumber, Order, PendingChanges, ShardNumber, Status,
+    Transit,
 };
 
 /// Plans a cache's oldest queued operation, once the previous one is done and the cache's nodes are healthy. In cluster mode, the
@@ -82,6 +84,17 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Cache>) -> Option
         return None;
     }
     let mut record = cache.clone();
+    if let Some(node_type) = &cache.pending.node_type
+        && !fits(world, cache, node_type)?
+    {
+        record.pending.node_type = None;
+        record.pending.apply_now &= !record.pending.is_empty();
+        let message = format!(
+            "Failed to scale down to cache node type {node_type} because the node has insufficient memory. Select a different node \
+             type or reduce the memory usage, and retry"
+        );
+        return Some(change(world, stored, &record, &[&message], &message));
+    }
     let pending = std::mem::take(&mut record.pending);
     apply(&mut record, pending, world);
     record.status = Status::Modifying;
@@ -92,6 +105,31 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Cache>) -> Option
         &[],
         "pending changes are applied",
     ))
+}
+
+/// Whether each shard's keys fit this node type. None until each primary has measured them since it was asked for.
+fn fits(world: &World, cache: &Cache, node_type: &str) -> Option<bool> {
+    let group = world
+        .groups
+        .iter()
+        .find(|it| it.id == cache.settings.parameter_group);
+    let parameters = group
+        .map(|it| it.record.settings.clone())
+        .unwrap_or_default();
+    let limit = memory_limit(cache, node_type, &parameters);
+    let Some(limit) =
+        limit.filter(|_| limit < memory_limit(cache, &cache.settings.node_type, &parameters))
+    else {
+        return Some(true);
+    };
+    let mut fits = true;
+    for (number, shard) in &cache.topology.shards {
+        let report = world.reports(cache, *number).remove(&shard.primary?)?;
+        let is_current = report.measured_for.is_none_or(|it| it == node_type);
+        (report.engine == EngineState::Leading && is_current).then_some(())?;
+        fits &= report.memory_bytes <= limit;
+    }
+    Some(fits)
 }
 
 /// Whether no switchover is in progress, and every member on a live node, except those `named`, is in its desired state.

@@ -11,8 +11,8 @@ use crate::decide::endpoints::{ObservedState, Sights};
 use crate::decide::placement::NodeFacts;
 use crate::decide::successor::Reports;
 use crate::model::{
-    Cache, Engine, Host, Member, MemberNumber, MemberReport, Sentinel, Shard, ShardNumber,
-    Snapshot, WATCH_KEY, WatchReport, Watched,
+    Cache, Engine, Host, Member, MemberNumber, MemberReport, ParameterGroup, Sentinel, Shard,
+    ShardNumber, Snapshot, WATCH_KEY, WatchReport, Watched,
 };
 
 /// A point-in-time copy of the catalog and of the hosts' liveness and reports, from which the cache controller plans.
@@ -22,6 +22,7 @@ pub(crate) struct World {
     pub(crate) caches: Arc<Mirror<Cache>>,
     pub(crate) endpoints: Arc<Mirror<Endpoint>>,
     pub(crate) snapshots: Arc<Mirror<Snapshot>>,
+    pub(crate) groups: Arc<Mirror<ParameterGroup>>,
     pub(crate) roster: Roster,
     hosts: BTreeMap<String, Host>,
     /// The ids of the nodes that run Redis Sentinels.
@@ -43,6 +44,7 @@ impl World {
             caches: view.table()?,
             endpoints: view.table()?,
             snapshots: view.table()?,
+            groups: view.table()?,
             roster,
             hosts: hosts.into_iter().map(|h| (h.id, h.record)).collect(),
             sentinels: sentinels.into_iter().map(|s| s.id).collect(),

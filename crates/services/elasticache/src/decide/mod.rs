@@ -5,6 +5,7 @@
 pub mod cluster;
 pub mod daily;
 pub mod endpoints;
+pub mod fit;
 #[cfg(test)]
 pub(crate) mod fixture;
 pub mod in_sync;

@@ -238,6 +238,7 @@ mod tests {
             uncovered: false,
             is_whole: true,
             has_epoch: 0,
+            measured_for: None,
             detail: None,
         }
     }

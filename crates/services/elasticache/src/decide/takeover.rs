@@ -148,6 +148,7 @@ mod tests {
             uncovered: false,
             is_whole: lacks_nothing,
             has_epoch: 1,
+            measured_for: None,
             detail: None,
         }
     }

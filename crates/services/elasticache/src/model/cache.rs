@@ -160,6 +160,12 @@ pub enum Desired {
 }
 
 impl Cache {
+    /// Whether a change cannot end because an engine does not start. Calls that may repair it are then accepted.
+    #[must_use]
+    pub fn is_stuck(&self) -> bool {
+        matches!(self.status, Status::Modifying | Status::Rebooting) && self.status_detail.is_some()
+    }
+
     /// Whether snapshots of it can be taken. As at AWS, Memcached has them only in a serverless cache.
     #[must_use]
     pub fn has_snapshots(&self) -> bool {

@@ -24,6 +24,9 @@ pub struct MemberReport {
     pub offset: u64,
     /// The memory that the cache server uses, in bytes.
     pub memory_bytes: u64,
+    /// The node type that the cache had or was to get when the agent measured that. Agents of earlier versions do not report this.
+    #[serde(default)]
+    pub measured_for: Option<String>,
     /// For a replica: whether it has lost the connection to its primary. In cluster mode, it is set only if the replica considers
     /// the primary down, and has all of the primary's data.
     #[serde(default)]

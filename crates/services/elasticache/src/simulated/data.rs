@@ -112,6 +112,7 @@ impl Data {
             uncovered: false,
             is_whole,
             has_epoch: 0,
+            measured_for: None,
             detail: None,
         }
     }

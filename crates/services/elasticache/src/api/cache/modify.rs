@@ -145,6 +145,11 @@ async fn change_parameter_group(
     if group.stored.is_some() {
         group.require_mode(cache.settings.cluster_mode)?;
     }
+    if group.name != *current {
+        let now = context.read::<ParameterGroup>(current).await?;
+        let [now, next] = [&now, &group.stored].map(|it| it.as_ref().map(|it| &it.record));
+        parameter_group::keep_databases(cache, now, next)?;
+    }
     cache.settings.parameter_group = group.name;
     Ok(group.stored)
 }

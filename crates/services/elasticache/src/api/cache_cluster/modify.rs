@@ -30,7 +30,9 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
                 cluster.stored.id
             ));
         }
-        require_available(name, cluster)?;
+        if !cluster.stored.record.is_stuck() {
+            require_available(name, cluster)?;
+        }
         let mut cache = cluster.stored.record.clone();
         change_settings(context, &mut cache)?;
         let group = change_waiting(context, &mut cache).await?;

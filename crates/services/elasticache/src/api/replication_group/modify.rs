@@ -16,7 +16,9 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     retry(|| async {
         let caches = Caches::read(context).await?;
         let stored = caches.group(name)?;
-        lifecycle::require_available(stored)?;
+        if !stored.record.is_stuck() {
+            lifecycle::require_available(stored)?;
+        }
         let mut cache = stored.record.clone();
         refuse_fixed(context, &cache)?;
         change_settings(context, &mut cache)?;

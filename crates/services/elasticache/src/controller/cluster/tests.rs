@@ -91,6 +91,7 @@ impl Region {
             uncovered: false,
             is_whole: !self.lacking.contains(&at) && !down,
             has_epoch: 1,
+            measured_for: None,
             detail: None,
         }
     }

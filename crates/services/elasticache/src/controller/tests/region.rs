@@ -83,6 +83,7 @@ impl Region {
             uncovered: false,
             is_whole: true,
             has_epoch: 0,
+            measured_for: None,
             detail: None,
         }
     }
