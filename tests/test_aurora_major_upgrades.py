@@ -77,6 +77,7 @@ def test_a_cluster_gets_another_major_version_with_all_that_it_has(clusters, lat
     books.ask("create table kept (n int primary key, name text, more hstore)")
     books.ask("insert into kept select n, 'é' || n, hstore('n', n::text) from generate_series(1, 5000) n")
     books.ask("create index kept_name on kept (name)")
+    books.ask("create view members as select server_id from aurora_replica_status()")
     # A restore may lack the last half second.
     moment = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=1)
     restorable = lambda found: found.get("LatestRestorableTime") and found["LatestRestorableTime"] > moment
@@ -95,6 +96,7 @@ def test_a_cluster_gets_another_major_version_with_all_that_it_has(clusters, lat
         clusters.wait_instance(member)
         assert database.one("show server_version").split()[0] == later
         assert database.one("select aurora_version()") == later
+        assert database.one("select count(*) from members") == 2
         assert database.ask("select count(*), sum(n), max(more -> 'n') from kept") == [(5000, 12502500, "999")]
         group = clusters.instance(member)["DBParameterGroups"][0]["DBParameterGroupName"]
         assert group == "default.aurora-postgresql17"

@@ -110,6 +110,19 @@ def run_client(clusters, database, text=None, *dump):
     return done.stdout
 
 
+def test_a_reader_ends_a_report_whose_locks_on_rows_hold_it_up(clusters, store):
+    store.ask("create table counted (n int primary key)")
+    store.ask("insert into counted values (1)")
+    reader = clusters.database(NAME, reader=True)
+    reader.wait("select n from counted", 1)
+    with reader.connect() as report:
+        report.execute("begin")
+        report.execute("create temporary table report as select * from counted")
+        store.ask("update counted set n = 2")
+        reader.wait("select n from counted", 2, 40)
+    store.ask("drop table counted")
+
+
 def test_a_reader_answers_as_the_writer_does(clusters, store):
     with pytest.raises(store.ERRORS, match="sold out"):
         store.ask("call sell(1, 100)")

@@ -1,8 +1,11 @@
 """A blue/green deployment names what logical replication would miss, and does not switch over then."""
 
+import contextlib
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
-from harness.aws import error_of
+from harness.aws import MASTER, error_of
 from harness.blue_green import Aurora, Deployment, Instance, once_available, open_region, takes_writes
 from harness.poll import until
 
@@ -10,6 +13,7 @@ pytestmark = [pytest.mark.rotates("makes a deployment for each case"), pytest.ma
 
 # A statement, the words that name it, and the statement that undoes it.
 CHANGES = [
+    ("drop view owed", "view public.owed", "create view owed as  select id from ledger where amount > 15"),
     ("alter table ledger add note text", "table public.ledger in shop", "alter table ledger drop note"),
     ("create table later (n int primary key)", "public.later in shop is newer", "drop table later"),
     ("create index extra on ledger (id)", "index public.extra", "drop index extra"),
@@ -17,6 +21,7 @@ CHANGES = [
     ("create role clerk", "role clerk", "drop role clerk"),
     ("create database other", "database other", "drop database other"),
     ("select lo_from_bytea(4711, 'x')", "the large objects in shop", "select lo_unlink(4711)"),
+    ("grant select on ledger to public", "table public.ledger in shop", "revoke select on ledger from public"),
 ]
 
 
@@ -47,12 +52,14 @@ def check_canceled(deployment, part, **more):
 def test_a_source_that_cannot_be_replicated_is_named(make_region):
     source = create_source(make_region, series="18", DBParameterGroupName="default.postgres18")
     source.database.ask("create table heap (n int); create unlogged table scratch (n int primary key)")
+    source.database.ask("create table notes (body json[]); alter table notes replica identity full")
     source.database.ask("create table sums (n int, twice int generated always as (2 * n) stored primary key)")
     check_invalid(
         source,
         "rds.logical_replication",
         "heap in shop has no key",
         "scratch in shop is unlogged",
+        "notes in shop has no key, and a column whose values cannot be compared",
         "sums in shop has a generated column",
     )
 
@@ -62,6 +69,8 @@ def test_each_unreplicated_change_is_named_until_it_is_undone(make_region):
     shop = source.database
     shop.ask("create materialized view total as select sum(amount) from ledger")
     shop.ask("create materialized view doubled as select 2 * sum from total with no data")
+    shop.ask("create view owed as select id from ledger where amount > 15")
+    shop.ask("create table lines (a varchar(9), b int[], c int4range); alter table lines replica identity full")
     deployment = Deployment(source).provisioned()
     for change, words, undo in CHANGES:
         shop.ask(change)
@@ -73,11 +82,64 @@ def test_each_unreplicated_change_is_named_until_it_is_undone(make_region):
         session.execute("create temporary table scratch (id serial primary key, note text default 'x')")
         for harmless in ("truncate ledger", "insert into ledger values (3, 7)", "vacuum full ledger", "analyze"):
             session.execute(harmless)
+        session.execute("reindex table concurrently ledger")
         session.execute("refresh materialized view total; refresh materialized view doubled")
         deployment.switch_over()
         with pytest.raises(shop.ERRORS):
             session.execute("select 1")
     assert shop.one("table doubled") == 14
+
+
+def test_row_security_late_refreshes_and_a_rotated_password_arrive_on_the_green_side(make_region):
+    source = create_source(make_region, series="18")
+    shop, shown = source.database, []
+    shop.ask("create table secrets (n int primary key)")
+    shop.ask("alter table secrets enable row level security, force row level security")
+    shop.ask("create policy own on secrets using (current_user = session_user and n > 0)")
+    shop.ask("create materialized view total as select count(*) as n from ledger; create unique index on total (n)")
+    deployment = Deployment(source).provisioned()
+    shop.ask("insert into secrets values (1)")
+
+    def refresh(session):
+        with contextlib.suppress(*shop.ERRORS):
+            while True:
+                session.execute("insert into ledger select max(id) + 1, 0 from ledger")
+                session.execute("refresh materialized view concurrently total")
+                shown.append(session.execute("select n, pg_sleep(0.02) from total").fetchone()[0])
+
+    with shop.connect() as session, ThreadPoolExecutor() as threads:
+        session.execute(f"alter role {MASTER} password 'rotated-by-sql'")
+        threads.submit(refresh, session)
+        deployment.switch_over()
+    shop.parameters["password"] = "rotated-by-sql"
+    shop.wait("select count(*) from secrets", 1)
+    assert shop.one("table total") >= shown[-1]
+
+
+@pytest.mark.parametrize(("program", "series"), [("mariadb", None), ("mysql", "8.4")])
+def test_large_rows_and_statements_that_mean_their_user_arrive_on_the_green_side(make_region, program, series):
+    source = create_source(make_region, program, series=series)
+    shop = source.database
+    limit = shop.one("select @@max_allowed_packet")
+    shop.ask("create table files (n int primary key, name text, content longblob)")
+    shop.ask(f"insert into files values (1, 'a', repeat('x', {limit * 2 // 5}))")
+    shop.ask("create event tick on schedule every 1 hour disable do delete from ledger where id < 0")
+    for statement in ("create user analyst", "create user intern", "create role earlier"):
+        shop.ask(statement)
+    deployment = Deployment(source).provisioned()
+    for statement in (
+        "update files set name = 'b'",
+        "alter event tick enable",
+        "create role later",
+        "grant later to intern",
+        "grant earlier to intern",
+    ):
+        shop.ask(statement)
+    deployment.switch_over()
+    shop.wait("select name from files", "b")
+    assert shop.one("select @@max_allowed_packet") == limit
+    assert shop.one("select definer from information_schema.events") == f"{MASTER}@%"
+    shop.ask("grant later to analyst")
 
 
 def test_a_write_to_the_green_side_stops_the_switchover(make_region):

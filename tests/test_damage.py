@@ -230,6 +230,8 @@ def test_a_standby_leads_although_tables_were_dropped_since_its_checkpoint(regio
     region.zone("kill", primary)
     faults.wait_primary(region, database.identifier, standby)
     database.wait("select count(*) from sales", ROWS, 60)
+    region.zone("start", primary)
+    faults.wait_in_sync(region, database.identifier)
     assert [event for event in rds.events(database.identifier) if "damaged" in event] == []
 
 

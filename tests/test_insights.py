@@ -143,6 +143,16 @@ def test_the_api_counts_sessions_hides_literals_and_outlives_a_zone(region):
     region.zone("start", primary)
 
 
+def test_autovacuum_counts_as_load(region):
+    rds = Rds(region)
+    database = Database(region, rds.create("vacuumed", EnablePerformanceInsights=True))
+    slow = "autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1"
+    database.ask(f"create table jobs with ({slow}) as select n, repeat('x', 200) from generate_series(1, 30000) n")
+    database.ask("delete from jobs where n % 2 = 0")
+    until(lambda: "autovacuum: VACUUM" in str(overview(region, "vacuumed")), 90, "the worker is seen", pause=1)
+    rds.delete("vacuumed")
+
+
 def test_auroras_commits_wait_for_the_volumes_quorum(region):
     clusters = Clusters(region)
     clusters.create("aurora", EnablePerformanceInsights=True)

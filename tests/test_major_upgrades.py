@@ -193,6 +193,9 @@ def test_mariadb_gets_another_major_version_too(region, rds, later):
     till.ask("create table kept (n int primary key, name varchar(20), key (name))")
     till.ask("insert into kept values (1, 'é'), (2, 'b')")
     till.ask("create procedure shout() select 'ah'")
+    till.ask("create table prices (n int primary key) with system versioning as select 1 as n")
+    till.ask("set password = password('rotated-by-sql')")
+    till.parameters["password"] = "rotated-by-sql"
     upgrade(rds, "till", version)
     described = rds.wait("till", lambda found: found["EngineVersion"] == version, "it has the version", UPGRADED_S)
     assert described["DBParameterGroups"][0]["DBParameterGroupName"] == f"default.mariadb{version.rsplit('.', 1)[0]}"
@@ -200,6 +203,9 @@ def test_mariadb_gets_another_major_version_too(region, rds, later):
     assert till.one("select version()").startswith(version)
     assert till.ask("select n from kept where name = 'é'") == [(1,)]
     assert till.ask("call shout()") == [("ah",)]
+    assert till.one("select count(*) from prices") == 1
+    till.ask("set password = password(%s)", PASSWORD)
+    till.parameters["password"] = PASSWORD
     assert (data_of(till, "primary") / "mariadb_upgrade_info").read_text().startswith(version)
     before = open_retired(till, "an upgrade", "till-before")
     assert (before.one("select left(version(), 5)"), before.one("select count(*) from kept")) == ("10.11", 2)

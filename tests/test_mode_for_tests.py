@@ -124,6 +124,7 @@ def test_the_nearest_version_stands_in_and_an_event_says_so(region):
     for engine, version, family in (("postgres", "11.4", "postgres11"), ("mysql", "5.7.44", "mysql5.7")):
         (offered,) = rds.api.describe_db_engine_versions(Engine=engine, EngineVersion=version)["DBEngineVersions"]
         assert offered["DBParameterGroupFamily"] == family
+        assert rds.api.describe_db_engine_versions(Engine=engine, DBParameterGroupFamily=family)["DBEngineVersions"]
         group = {"DBParameterGroupName": engine}
         rds.api.create_db_parameter_group(**group, DBParameterGroupFamily=family, Description="old")
         setting = {"ParameterName": "max_connections", "ParameterValue": "77", "ApplyMethod": "pending-reboot"}

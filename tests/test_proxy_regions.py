@@ -35,6 +35,16 @@ def test_a_cluster_pauses_under_an_idle_client_and_wakes_for_it(make_region, kin
         assert value(idle, "select n from marks") == 7
 
 
+def test_the_only_instance_of_a_replica_cluster_serves_the_read_only_endpoint(make_region):
+    region = make_region()
+    region.start()
+    clusters = Clusters(region)
+    arn = clusters.create("shop")["DBClusterArn"]
+    clusters.api.create_db_cluster(DBClusterIdentifier="copy", Engine=clusters.ENGINE, ReplicationSourceIdentifier=arn)
+    clusters.add("copy", "copy-1")
+    Proxy("front", clusters.database("copy"), "copy").readers().wait("select pg_is_in_recovery()", True)
+
+
 def test_readers_avoid_a_dead_zone(make_region):
     region = make_region(standby_replace_after_ms=120_000)
     region.start()

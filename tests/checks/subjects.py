@@ -42,7 +42,7 @@ WORDS = {
     "proxies": ("proxy",),
     "quorate": ("first_steps", "mode_for_tests", "region"),
     "secrets": ("access_steps", "small_services"),
-    "rds": ("instances", "members", "multi_az", "parameters", "point_in_time", "read_replicas", "snapshots"),
+    "rds": ("delayed", "instances", "members", "multi_az", "parameters", "point_in_time", "read_replicas", "snapshots"),
     "recovery": ("disaster",),
     "scripts": ("test_checks", "test_install", "test_release.py"),
     "sdk": ("event_sources", "stacks"),

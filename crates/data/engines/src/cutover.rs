@@ -112,6 +112,15 @@ pub trait Cutover: Send + Sync {
     /// Refreshes a materialized view.
     async fn refresh(&self, view: &TableSpec) -> Result<(), EngineError>;
 
+    /// The materialized views that may have been refreshed since the last call, in the order in which to refresh them.
+    async fn refreshed_views(&self) -> Result<Vec<TableSpec>, EngineError>;
+
+    /// The stored hash of a user's password, if replication does not carry its changes.
+    async fn unreplicated_password(&self, user: &str) -> Result<Option<String>, EngineError>;
+
+    /// Sets a password from [`Cutover::unreplicated_password`], and nothing else of the account.
+    async fn take_password(&self, user: &str, verifier: &str) -> Result<(), EngineError>;
+
     /// The values of the sequences that logical replication does not carry.
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError>;
 

@@ -28,5 +28,5 @@ pub use pages::{BAD_PAGES_MAX, BadPage, PageFault, PageFormat, ScrubReport, Scru
 pub use postgres_pages::PostgresPages;
 pub use redo::scan_redo;
 pub use saved_keys::{damage_in_save, has_checksum, saved_at};
-pub use wal::WalFiles;
+pub use wal::{WalFiles, reported_end};
 pub use wal_removals::RemovalSearch;

@@ -69,8 +69,7 @@ impl<'a> WalFiles<'a> {
         }
         Ok(LogScan {
             has_hole: self.search.is_none() && self.has_record_beyond(end)?,
-            // At a page's boundary, PostgreSQL reports the position after the next header.
-            end: end + u64::from(end.is_multiple_of(PAGE_BYTES)) * LONG_HEADER_BYTES,
+            end: reported_end(end),
         })
     }
 
@@ -100,8 +99,7 @@ impl<'a> WalFiles<'a> {
                 break;
             }
         }
-        // PostgreSQL reports the end of a page as the position after the next header.
-        while at + u64::from(at.is_multiple_of(PAGE_BYTES)) * LONG_HEADER_BYTES < range.end {
+        while reported_end(at) < range.end {
             match self.record(at)? {
                 Some(record) => at = record.end,
                 None => return Ok(Some(at)),
@@ -204,6 +202,12 @@ impl<'a> WalFiles<'a> {
         let page = self.chunk.get(from..from + PAGE_BYTES as usize);
         Ok(page.filter(|page| native(&page[8..16]) == start))
     }
+}
+
+/// The furthest position that PostgreSQL reports for a log that ends at `end`. At a page's boundary that is after the next header.
+#[must_use]
+pub fn reported_end(end: u64) -> u64 {
+    end + u64::from(end.is_multiple_of(PAGE_BYTES)) * LONG_HEADER_BYTES
 }
 
 /// An integer of two, four or eight bytes, in this machine's byte order.

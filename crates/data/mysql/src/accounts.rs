@@ -8,7 +8,7 @@ use quorate_engines::EngineError;
 use crate::REPLICATION_USER;
 use crate::admin::{identifier, literal};
 use crate::flavour::Flavour;
-use crate::password::{PasswordHash, password_hash, sha2_hash};
+use crate::password::{NATIVE, PasswordHash, password_hash, sha2_hash};
 use crate::procedures::make_procedures;
 use crate::running::RunningMysql;
 use crate::time_zones::load_time_zones;
@@ -86,6 +86,9 @@ pub async fn bootstrap(server: &RunningMysql, want: &Bootstrap) -> Result<(), En
         }
     }
     make_procedures(server).await?;
+    if server.flavour() == Flavour::Mariadb {
+        grant_later_privileges(server, &want.master_user).await?;
+    }
     if let Some(name) = &want.database {
         let sql = format!("CREATE DATABASE IF NOT EXISTS {}", identifier(name));
         run("create the initial database", sql).await?;
@@ -177,19 +180,35 @@ fn past_policy(
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub async fn keep_up(server: &RunningMysql, master_user: &str) -> Result<(), EngineError> {
-    const DOING: &str = "give the master user its privileges";
-    let name = literal(master_user)?;
-    // Do not recreate a dropped master user here: the next password change does that.
-    let is_there = format!("SELECT 1 FROM mysql.user WHERE User = {name} AND Host = '%'");
-    if server.flavour() == Flavour::Mysql {
-        make_superuser_role(server).await?;
-    } else if !server.ask(DOING, &is_there).await?.is_empty() {
-        let later = with_known(server, "SET USER", &MARIADB_MORE_PRIVILEGES).await?;
-        let grant = format!("GRANT {later} ON *.* TO {}@'%'", identifier(master_user));
-        server.run(DOING, &grant).await?;
-    }
     make_procedures(server).await?;
+    match server.flavour() {
+        Flavour::Mysql => make_superuser_role(server).await?,
+        Flavour::Mariadb => grant_later_privileges(server, master_user).await?,
+    }
     load_time_zones(server).await
+}
+
+/// Gives MariaDB's master user the privileges that came with later releases or versions. A table's comment says which it has got,
+/// so that one that was revoked stays revoked.
+async fn grant_later_privileges(
+    server: &RunningMysql,
+    master_user: &str,
+) -> Result<(), EngineError> {
+    const DOING: &str = "give the master user its privileges";
+    let later = with_known(server, "SET USER", &MARIADB_MORE_PRIVILEGES).await?;
+    // A dropped master user stays dropped until the next password change.
+    let is_due = format!(
+        "SELECT 1 FROM mysql.user, information_schema.tables WHERE User = {} AND Host = '%' \
+         AND table_schema = 'mysql' AND table_name = 'rds_configuration' AND table_comment <> '{later}'",
+        literal(master_user)?
+    );
+    if server.ask(DOING, &is_due).await?.is_empty() {
+        return Ok(());
+    }
+    let grant = format!("GRANT {later} ON *.* TO {}@'%'", identifier(master_user));
+    server.run(DOING, &grant).await?;
+    let note = format!("ALTER TABLE mysql.rds_configuration COMMENT = '{later}'");
+    server.run(DOING, &note).await
 }
 
 /// Sets the master user's password. As in RDS this also recreates a dropped user and restores revoked privileges.
@@ -207,18 +226,33 @@ pub async fn set_master_password(
     Ok(())
 }
 
-/// As [`set_master_password`], for this server alone: the change is not replicated.
-pub(crate) async fn set_own_master_password(
+/// The condition on `mysql.user` for a master user that logs in by native authentication, with the password of the record.
+pub(crate) fn has_recorded_password(
+    master_user: &str,
+    hash: &PasswordHash,
+) -> Result<String, EngineError> {
+    Ok(format!(
+        "user = {} AND host = '%' AND plugin = '{NATIVE}' AND authentication_string = '{}'",
+        literal(master_user)?,
+        hash.native()
+    ))
+}
+
+/// Stores the master user's password as this version of MySQL does. A password that was changed by SQL stays as it is: only its
+/// hash is known.
+pub(crate) async fn convert_master_password(
     server: &RunningMysql,
     master_user: &str,
     hash: &PasswordHash,
 ) -> Result<(), EngineError> {
-    let statements = master_statements(server, master_user, hash).await?;
-    let unlogged = std::iter::once(UNLOGGED);
-    let statements: Vec<&str> = unlogged
-        .chain(statements.iter().map(String::as_str))
-        .collect();
-    server.ask_apart(MAKE_MASTER, &statements).await
+    let condition = has_recorded_password(master_user, hash)?;
+    let query = format!("SELECT 1 FROM mysql.user WHERE {condition}");
+    if server.flavour() == Flavour::Mariadb || server.ask(MAKE_MASTER, &query).await?.is_empty() {
+        return Ok(());
+    }
+    let [_, alter, _] = master_statements(server, master_user, hash).await?;
+    // A replica that logged it would skip as many of its source's transactions.
+    server.ask_apart(MAKE_MASTER, &[UNLOGGED, &alter]).await
 }
 
 async fn master_statements(

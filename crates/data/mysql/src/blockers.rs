@@ -1,18 +1,21 @@
-//! Kills the sessions on an Aurora MySQL reader whose locks block replicated DDL, as Aurora does.
+//! Kills the sessions on an Aurora MySQL reader whose locks block replicated DDL, as Aurora does, or replicated rows.
 //!
-//! Sessions whose locks block only replicated row changes are spared: `mysqldump` takes such locks, and works on Aurora's readers.
+//! Locks on whole tables are spared: `mysqldump` takes those, and works on Aurora's readers.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use quorate_engines::EngineError;
 
+use crate::flavour::Flavour;
 use crate::parameter_names::is_on;
 use crate::running::{RunningMysql, of_clients};
 
-const DOING: &str = "end the sessions that block DDL";
+const DOING: &str = "end the sessions that block replication";
 /// How long a session may block the replication applier before it is killed, so that short statements can finish.
 const GRACE: Duration = Duration::from_millis(400);
+/// The same for locks on rows. Aurora's readers have none, so a report that takes some gets longer.
+const ROW_GRACE: Duration = Duration::from_secs(10);
 
 /// Performance Schema buffers that we do not use, and that take most of its memory. It is enabled only to find the holders of
 /// metadata locks.
@@ -33,13 +36,19 @@ const UNUSED_SIZES: [&str; 14] = [
     "users_size",
 ];
 
-const BLOCKERS: &str = "SELECT holder.processlist_id FROM performance_schema.metadata_locks wanted
+const BLOCKERS: &str = "SELECT holder.processlist_id, 0 FROM performance_schema.metadata_locks wanted
     JOIN performance_schema.threads applier ON applier.thread_id = wanted.owner_thread_id
     JOIN performance_schema.metadata_locks held ON held.object_type = wanted.object_type
         AND held.object_schema = wanted.object_schema AND held.object_name <=> wanted.object_name
     JOIN performance_schema.threads holder ON holder.thread_id = held.owner_thread_id
     WHERE wanted.lock_status = 'PENDING' AND wanted.lock_type = 'EXCLUSIVE' AND held.lock_status = 'GRANTED'
         AND applier.name <> holder.name";
+
+/// The sessions, with their transactions, whose locks on rows another waits for.
+const ROW_BLOCKERS_OF_MARIADB: &str = "SELECT trx_mysql_thread_id, UNIX_TIMESTAMP(trx_started)
+    FROM information_schema.innodb_lock_waits JOIN information_schema.innodb_trx ON trx_id = blocking_trx_id";
+const ROW_BLOCKERS_OF_MYSQL: &str = "SELECT processlist_id, blocking_engine_transaction_id
+    FROM performance_schema.data_lock_waits JOIN performance_schema.threads ON thread_id = blocking_thread_id";
 
 /// The settings that a reader with these parameters needs to find the sessions that block its applier.
 pub(crate) fn settings(
@@ -67,32 +76,47 @@ pub(crate) fn settings(
     unused.chain(needed.map(|(name, value)| (name.to_owned(), value.to_owned())))
 }
 
-/// The sessions that blocked the replication applier at the last poll, and since when.
+/// The sessions that blocked the replication applier at the last poll, with their transactions and grace periods, and since when.
 #[derive(Debug, Default)]
-pub struct Blockers(BTreeMap<u64, Instant>);
+pub struct Blockers(BTreeMap<(u64, u64, Duration), Instant>);
 
 impl Blockers {
-    /// On a lagging reader, kills the sessions that have blocked the applier beyond the grace period.
+    /// Kills the sessions that have blocked the applier beyond their grace period. Call it at each poll: a session that blocks
+    /// again later begins a new one.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
-    pub async fn end_overdue(&mut self, server: &RunningMysql) -> Result<(), EngineError> {
-        let rows = server.ask(DOING, BLOCKERS).await?;
-        let ids = rows
-            .iter()
-            .filter_map(|row| row.get::<Option<u64>, _>(0).flatten());
-        let now: BTreeMap<_, _> = ids
-            .map(|id| (id, self.0.get(&id).copied().unwrap_or_else(Instant::now)))
-            .collect();
-        for (id, since) in &now {
-            if since.elapsed() >= GRACE {
-                tracing::info!(id, "a session on a reader blocks DDL, and is ended");
+    pub async fn end_overdue(
+        &mut self,
+        server: &RunningMysql,
+        lags: bool,
+    ) -> Result<(), EngineError> {
+        let before = std::mem::take(&mut self.0);
+        if !lags {
+            return Ok(());
+        }
+        let of_rows = match server.flavour() {
+            Flavour::Mariadb => ROW_BLOCKERS_OF_MARIADB,
+            Flavour::Mysql => ROW_BLOCKERS_OF_MYSQL,
+        };
+        for (query, grace) in [(BLOCKERS, GRACE), (of_rows, ROW_GRACE)] {
+            for row in server.ask(DOING, query).await? {
+                let number = |at| row.get::<Option<u64>, _>(at).flatten();
+                let Some(key) = number(0).map(|id| (id, number(1).unwrap_or(0), grace)) else {
+                    continue;
+                };
+                self.0
+                    .insert(key, before.get(&key).copied().unwrap_or_else(Instant::now));
+            }
+        }
+        for ((id, _, grace), since) in &self.0 {
+            if since.elapsed() >= *grace {
+                tracing::info!(id, "a session on a reader blocks replication, and is ended");
                 server
                     .end_connections(DOING, &format!("id = {id} AND {}", of_clients()))
                     .await?;
             }
         }
-        self.0 = now;
         Ok(())
     }
 }

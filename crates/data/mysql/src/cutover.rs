@@ -248,6 +248,18 @@ impl Cutover for RunningMysql {
         })
     }
 
+    async fn refreshed_views(&self) -> Result<Vec<TableSpec>, EngineError> {
+        Ok(Vec::new())
+    }
+
+    async fn unreplicated_password(&self, _user: &str) -> Result<Option<String>, EngineError> {
+        Ok(None)
+    }
+
+    async fn take_password(&self, _user: &str, _verifier: &str) -> Result<(), EngineError> {
+        Ok(())
+    }
+
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {
         // A blue/green switchover has no sequence values to copy. Replicated rows advance the auto-increment counters, and MariaDB
         // replicates its sequences.

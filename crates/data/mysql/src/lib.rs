@@ -83,7 +83,7 @@ pub use external::keep_external_source;
 pub use flavour::Flavour;
 pub use follow::{
     FollowState, FollowerError, Source, apply_received, apply_rest, follow, follow_state,
-    keep_applying, resume_receiving, stand_alone,
+    keep_applying, resume_receiving, set_source, stand_alone,
 };
 pub use install::{MysqlInstall, MysqlVersion, find_mysql};
 pub use log_end::{last_transaction, log_ends_before, major_version_of, scan_logs};
@@ -94,7 +94,7 @@ pub use own_accounts::keep_own_accounts;
 pub use password::{PasswordHash, password_hash, sha2_hash};
 pub use paths::MysqlPaths;
 pub use plugin::lacks_tokens;
-pub use procedures::keep_configuration;
+pub use procedures::{forget_delay, keep_configuration, replica_delay};
 pub use relay::{BinlogFile, BinlogLeg};
 pub use running::RunningMysql;
 pub use server::{MysqlHost, MysqlServer};

@@ -52,6 +52,10 @@ impl PasswordHash {
         })
     }
 
+    pub(crate) fn native(&self) -> &str {
+        &self.native
+    }
+
     /// The clause after `IDENTIFIED` in a statement for this server. MySQL 8.0 gets native passwords, which all clients support,
     /// as at AWS.
     pub(crate) fn identified(&self, flavour: Flavour, version: MysqlVersion) -> String {

@@ -8,30 +8,38 @@ use crate::admin::identifier;
 use crate::flavour::Flavour;
 use crate::follow::{set_delay, text};
 use crate::running::RunningMysql;
+use crate::writes::UNLOGGED;
 use crate::{ADMIN_USER, external};
 
 /// The configurable settings: AWS's name, description and maximum value.
-const CONFIGURATION: [(&str, &str, u32); 2] = [
+const CONFIGURATION: [(&str, &str, u32); 3] = [
     (
         RETENTION,
         "binlog retention hours specifies the duration in hours before binary logs are automatically deleted.",
         168,
     ),
     (
-        DELAY,
+        TARGET_DELAY,
         "target delay specifies replication delay in seconds between current instance and its future read-replica.",
+        86_400,
+    ),
+    (
+        SOURCE_DELAY,
+        "source delay specifies replication delay in seconds between current instance and its source.",
         86_400,
     ),
 ];
 pub(crate) const RETENTION: &str = "binlog retention hours";
-const DELAY: &str = "target delay";
+const TARGET_DELAY: &str = "target delay";
+/// Each replica has its own value, so changes of this row are never logged.
+const SOURCE_DELAY: &str = "source delay";
 const TABLE: &str = "mysql.rds_configuration";
 
 /// The procedures with their parameters and bodies.
 ///
 /// Even if interrupted, no procedure leaves the binlog disabled in a writer's session, whose later writes would not replicate.
 /// `module/procedure_needs.h` lists the statements that need an administrator.
-const PROCEDURES: [(&str, &str); 9] = [
+const PROCEDURES: [(&str, &str); 10] = [
     ("rds_kill(IN thread BIGINT)", "KILL CONNECTION thread"),
     ("rds_kill_query(IN thread BIGINT)", "KILL QUERY thread"),
     (
@@ -77,12 +85,20 @@ const PROCEDURES: [(&str, &str); 9] = [
          IF wanted < 0 OR wanted > (SELECT most FROM mysql.rds_configuration WHERE name = named) THEN \
            SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'The value is not valid for this parameter'; \
          END IF; \
+         IF named = 'source delay' AND NOT @@GLOBAL.read_only THEN \
+           SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'Call this on a read replica'; \
+         END IF; \
          COMMIT; \
          IF @@GLOBAL.read_only THEN SET SESSION sql_log_bin = 0; END IF; \
-         UPDATE mysql.rds_configuration SET value = wanted WHERE name = named; \
+         UPDATE mysql.rds_configuration SET value = wanted \
+           WHERE name = named OR (name = 'source delay' AND named = 'target delay' AND NOT @@SESSION.sql_log_bin); \
          COMMIT; \
          IF NOT @@SESSION.sql_log_bin THEN SET SESSION sql_log_bin = 1; END IF; \
          END",
+    ),
+    (
+        "rds_set_source_delay(IN delay_seconds INT)",
+        "CALL mysql.rds_set_configuration('source delay', delay_seconds)",
     ),
 ];
 
@@ -92,9 +108,10 @@ const PROCEDURES: [(&str, &str); 9] = [
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineError> {
     const DOING: &str = "create the procedures";
-    // Replace these two procedures if an earlier release created them without support for read replicas.
+    // Replace the procedures that an earlier release created without today's support for read replicas.
     let outdated = "SELECT CAST(routine_name AS CHAR) FROM information_schema.routines WHERE routine_schema = 'mysql' \
-        AND routine_name IN ('rds_start_replication', 'rds_stop_replication') AND routine_definition NOT LIKE '% REPLICA;%'";
+        AND (routine_name IN ('rds_start_replication', 'rds_stop_replication') AND routine_definition NOT LIKE '% REPLICA;%' \
+          OR routine_name = 'rds_set_configuration' AND routine_definition NOT LIKE '%source delay%')";
     for row in server.ask(DOING, outdated).await? {
         let (name,): (String,) = mysql_async::from_row(row);
         server
@@ -143,22 +160,63 @@ pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineE
     Ok(())
 }
 
-/// Applies the settings that users made through the procedures. Skips those already in effect.
+/// Gives a replica cluster's writer the delay that users have set on it.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub async fn keep_configuration(server: &RunningMysql) -> Result<(), EngineError> {
-    set_delay(server, configured(server, DELAY).await?).await
+    set_delay(server, configured(server, SOURCE_DELAY).await?).await
+}
+
+/// The seconds that a read replica is to stay behind. A new one, which has none `recorded`, takes its source's `target delay`.
+/// A fresh copy of its data gets the recorded delay.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn replica_delay(
+    server: &RunningMysql,
+    recorded: Option<u64>,
+) -> Result<u64, EngineError> {
+    let own = value_of(server, SOURCE_DELAY).await?;
+    let wanted = match recorded {
+        Some(recorded) => own.unwrap_or(recorded),
+        None => configured(server, TARGET_DELAY).await?,
+    };
+    if wanted != own.unwrap_or(0) {
+        set_source_delay(server, &wanted.to_string()).await?;
+    }
+    Ok(wanted)
+}
+
+/// Removes the delay of a read replica that is being promoted, which its own replicas would inherit.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn forget_delay(server: &RunningMysql) -> Result<(), EngineError> {
+    match value_of(server, SOURCE_DELAY).await? {
+        Some(_) => set_source_delay(server, "NULL").await,
+        None => Ok(()),
+    }
+}
+
+async fn set_source_delay(server: &RunningMysql, value: &str) -> Result<(), EngineError> {
+    let set = format!("UPDATE {TABLE} SET value = {value} WHERE name = '{SOURCE_DELAY}'");
+    server
+        .ask_apart("set the delay of a replica", &[UNLOGGED, &set])
+        .await
 }
 
 /// The value that users have set by `rds_set_configuration`; 0 where they have set nothing.
 pub(crate) async fn configured(server: &RunningMysql, name: &str) -> Result<u64, EngineError> {
+    Ok(value_of(server, name).await?.unwrap_or(0))
+}
+
+async fn value_of(server: &RunningMysql, name: &str) -> Result<Option<u64>, EngineError> {
     let query = format!("SELECT CAST(value AS CHAR) AS value FROM {TABLE} WHERE name = '{name}'");
     let rows = match server.ask("read the users' configuration", &query).await {
         // The settings table is missing on a replica that an earlier release created, or if a user dropped it.
-        Err(error) if error.mysql_code() == Some(super::standby::NO_SUCH_TABLE) => return Ok(0),
+        Err(error) if error.mysql_code() == Some(super::standby::NO_SUCH_TABLE) => return Ok(None),
         rows => rows?,
     };
-    let value = text(&rows, "value").and_then(|value| value.parse().ok());
-    Ok(value.unwrap_or(0))
+    Ok(text(&rows, "value").and_then(|value| value.parse().ok()))
 }

@@ -8,7 +8,7 @@ use quorate_engines::{EngineAccount, EngineError, EngineProcess, Launch, Limits,
 
 use crate::additions::Additions;
 use crate::admin::plain_session;
-use crate::config::MysqlConfig;
+use crate::config::{EVENT_SCHEDULER, MysqlConfig};
 use crate::flavour::Flavour;
 use crate::install::MysqlInstall;
 use crate::log_retention::Started;
@@ -55,6 +55,7 @@ pub struct MysqlServer {
     host: MysqlHost,
     paths: MysqlPaths,
     limits: Limits,
+    is_rehearsal: bool,
 }
 
 impl MysqlServer {
@@ -65,6 +66,17 @@ impl MysqlServer {
             host,
             paths,
             limits,
+            is_rehearsal: false,
+        }
+    }
+
+    /// Makes this a server that touches nothing outside: it opens no connection, and runs no event. Its data is a copy of a
+    /// database that has those, and may still be running them.
+    #[must_use]
+    pub fn for_rehearsal(self) -> MysqlServer {
+        MysqlServer {
+            is_rehearsal: true,
+            ..self
         }
     }
 
@@ -105,8 +117,13 @@ impl MysqlServer {
             });
         }
         let flavour = self.host.install.flavour;
-        let (parameters, unfitting) =
+        let (mut parameters, unfitting) =
             fitting((flavour, self.host.install.version), config.parameters);
+        let mut view = self.host.view(paths);
+        if self.is_rehearsal {
+            view.is_offline = true;
+            parameters.insert(EVENT_SCHEDULER.to_owned(), String::from("OFF"));
+        }
         let config = MysqlConfig {
             parameters,
             ..config
@@ -155,7 +172,7 @@ impl MysqlServer {
             lease: None,
             listen: config.listen,
             stop: Signal::Terminate,
-            view: self.host.view(paths),
+            view,
         });
         let process = process.await?;
         Ok(RunningMysql::adopt(

@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use quorate_engines::{EngineError, blocking, durable};
 
-use crate::accounts::set_own_master_password;
-use crate::admin::literal;
-use crate::config::{EVENT_SCHEDULER, MysqlConfig};
+use crate::accounts::{convert_master_password, has_recorded_password};
+use crate::config::MysqlConfig;
 use crate::flavour::Flavour;
 use crate::install::MysqlVersion;
 use crate::password::{NATIVE, PasswordHash};
@@ -35,19 +34,17 @@ pub struct MysqlUpgrade {
 
 impl MysqlUpgrade {
     /// Describes a major version upgrade of MySQL or MariaDB, without I/O. `later` is a private server of the target version, whose
-    /// folder receives the copy of the data. `master` is the master user and its password hash, which versions store differently.
+    /// folder receives the copy of the data. `master` is the master user and its recorded password hash, which versions store differently.
     #[must_use]
     pub fn new(
         from: MysqlPaths,
         later: MysqlServer,
-        mut config: MysqlConfig,
+        config: MysqlConfig,
         master: (String, PasswordHash),
     ) -> MysqlUpgrade {
-        let off = (EVENT_SCHEDULER.to_owned(), String::from("OFF"));
-        config.parameters.extend([off]);
         MysqlUpgrade {
             from,
-            later,
+            later: later.for_rehearsal(),
             config,
             master,
         }
@@ -76,8 +73,8 @@ impl MysqlUpgrade {
             return Ok(());
         }
         let old = format!(
-            "SELECT CAST(user AS CHAR) FROM mysql.user WHERE plugin = '{NATIVE}' AND user <> {}",
-            literal(&self.master.0)?
+            "SELECT CAST(user AS CHAR) FROM mysql.user WHERE plugin = '{NATIVE}' AND NOT ({})",
+            has_recorded_password(&self.master.0, &self.master.1)?
         );
         let old = running.ask("look for old accounts", &old).await?;
         let old: Vec<String> = old.iter().filter_map(|row| row.get(0)).collect();
@@ -117,8 +114,7 @@ impl MysqlUpgrade {
             run_beside(self.later.host(), self.later.paths(), MARIADB_TOOL, command).await?;
             fs::remove_file(&account).map_err(EngineError::io("remove the account of the tool"))?;
         }
-        // Keep the password change out of the binlog: a replica that logged it would skip as many of its source's transactions.
-        set_own_master_password(&running, &self.master.0, &self.master.1).await?;
+        convert_master_password(&running, &self.master.0, &self.master.1).await?;
         running.process().stop(STOP_MAX).await?;
         // Sync the whole copy: the server has synced only the files that it changed.
         let data = self.later.paths().data();

@@ -9,6 +9,14 @@ impl Words<'_> {
         Words(statement)
     }
 
+    /// The tokens, each with the position of its end in the statement.
+    pub(crate) fn with_ends(statement: &[u8]) -> Vec<(String, usize)> {
+        let mut words = Words(statement);
+        Vec::from_iter(std::iter::from_fn(|| {
+            Some((words.next()?, statement.len() - words.0.len()))
+        }))
+    }
+
     fn pass(&mut self, end: &[u8]) {
         let found = memchr::memmem::find(self.0, end);
         self.0 = &self.0[found.map_or(self.0.len(), |at| at + end.len())..];

@@ -76,7 +76,7 @@ pub use tools::{PostgresTools, RewindOutcome};
 pub use trial::{describe_postgres, try_postgres};
 pub use unreplicated::unreplicated;
 pub use upgrade::{PostgresUpgrade, analyze, renew_roles};
-pub use upkeep::keep_up;
+pub use upkeep::{REPLAY_PRIVILEGES, keep_up};
 pub use writes::{end_writes_before, server_time};
 
 /// The administrator's role: superuser, over the Unix socket only.
@@ -87,6 +87,8 @@ pub const ADMIN_DATABASE: &str = "rdsadmin";
 pub const REPLICATION_ROLE: &str = "rdsrepladmin";
 /// The role whose members log in with tokens, where the instance offers that.
 pub const TOKEN_ROLE: &str = "rds_iam";
+/// The setting that keeps a follower behind. Only read replicas get it.
+pub const APPLY_DELAY: &str = "recovery_min_apply_delay";
 /// The largest TLS record that libpq reads whole. It leaves the rest of a larger one in OpenSSL's buffer, and then waits on the
 /// socket for ever. PostgreSQL sends none larger, and nor may anything that stands in for it.
 pub const TLS_RECORD_BYTES_MAX: usize = 8 << 10;

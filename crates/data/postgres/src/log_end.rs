@@ -42,7 +42,7 @@ pub fn scan_wal(
     scan_and_search(data, control, start, None)
 }
 
-/// What is known of the files that a running server's WAL has dropped or truncated since a checkpoint. With it, a promotion reads
+/// The files that a running server's WAL is known to have dropped or truncated since a checkpoint. With it, a promotion reads
 /// only the last seconds of the WAL.
 #[derive(Debug, Clone, Default)]
 pub struct KnownRemovals {

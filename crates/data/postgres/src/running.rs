@@ -41,6 +41,8 @@ pub struct RunningPostgres {
     pending: Mutex<(String, Vec<String>)>,
     /// When a follower was last seen to have applied all that it knew of.
     pub(crate) caught_up_at: Mutex<Option<Instant>>,
+    /// The materialized views' versions by database and name, as a blue/green switchover last saw them.
+    pub(crate) view_versions: Mutex<BTreeMap<(String, String), String>>,
     /// The result of the last check of its files' lengths.
     pub removals: Mutex<crate::KnownRemovals>,
 }
@@ -86,6 +88,7 @@ impl RunningPostgres {
             refused: Mutex::default(),
             pending: Mutex::default(),
             caught_up_at: Mutex::default(),
+            view_versions: Mutex::default(),
             removals: Mutex::default(),
         }
     }

@@ -16,6 +16,13 @@ use crate::modules::Modules;
 use crate::running::{Launched, RunningPostgres};
 use crate::{locales, logical_slots};
 
+/// The settings of a [server for a rehearsal](PostgresServer::for_rehearsal). They also hold on hosts without seccomp.
+const REHEARSAL: [(&str, &str); 3] = [
+    ("cron.launch_active_jobs", "off"),
+    ("max_logical_replication_workers", "0"),
+    (crate::APPLY_DELAY, "0"),
+];
+
 /// The installation, account and supervisor program that all PostgreSQL members of a node share.
 #[derive(Debug, Clone)]
 pub struct PostgresHost {
@@ -46,6 +53,7 @@ pub struct PostgresServer {
     host: PostgresHost,
     paths: MemberPaths,
     limits: Limits,
+    is_rehearsal: bool,
 }
 
 impl PostgresServer {
@@ -56,6 +64,17 @@ impl PostgresServer {
             host,
             paths,
             limits,
+            is_rehearsal: false,
+        }
+    }
+
+    /// Makes this a server that touches nothing outside: it opens no connection, and runs no subscription or job. Its data is a
+    /// copy of a database that has those, and may still be running them.
+    #[must_use]
+    pub fn for_rehearsal(self) -> PostgresServer {
+        PostgresServer {
+            is_rehearsal: true,
+            ..self
         }
     }
 
@@ -93,7 +112,7 @@ impl PostgresServer {
     /// the program could not be started at all, [`EngineError::Io`].
     pub async fn launch(
         &self,
-        config: PostgresConfig,
+        mut config: PostgresConfig,
         lease: Option<Deadline>,
     ) -> Result<RunningPostgres, EngineError> {
         let paths = &self.paths;
@@ -108,6 +127,12 @@ impl PostgresServer {
             DataState::HalfRewound => return Err(unusable("a rewind was interrupted")),
         }
         paths.clear(account).await?;
+        let mut view = self.host.view(paths, &config.tls.folders());
+        if self.is_rehearsal {
+            view.is_offline = true;
+            let settings = REHEARSAL.map(|(name, value)| (name.to_owned(), value.to_owned()));
+            config.parameters.extend(settings);
+        }
         if !config.is_logical() {
             logical_slots::remove_log_hold(paths)?;
         }
@@ -134,7 +159,7 @@ impl PostgresServer {
             lease,
             listen: config.listen,
             stop: Signal::Interrupt,
-            view: self.host.view(paths, &config.tls.folders()),
+            view,
         });
         Ok(RunningPostgres::adopt(Launched {
             process: process.await?,

@@ -16,9 +16,7 @@ pub(crate) struct Monitor {
 }
 
 fn of_users() -> String {
-    format!(
-        "pg_stat_activity WHERE usename NOT IN ('{ADMIN_ROLE}', '{REPLICATION_ROLE}') AND backend_type <> 'walsender'"
-    )
+    format!("usename NOT IN ('{ADMIN_ROLE}', '{REPLICATION_ROLE}') AND backend_type <> 'walsender'")
 }
 
 impl Monitor {
@@ -32,7 +30,7 @@ impl Monitor {
         let sql = format!(
             "SELECT pid, usename::text, host(client_addr), datname::text, application_name, query, state, wait_event_type || ':' || wait_event,
                 extract(epoch FROM clock_timestamp() - state_change)::float8, CASE WHEN $1 AND wait_event_type = 'Lock' THEN pg_blocking_pids(pid) END, backend_type
-            FROM {} AND (state NOT IN ('idle', 'disabled') OR $1 AND pid IN (SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND objid IN (SELECT objid FROM pg_locks WHERE NOT granted)))",
+            FROM pg_stat_activity WHERE ({} OR backend_type = 'autovacuum worker') AND (state NOT IN ('idle', 'disabled') OR $1 AND pid IN (SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND objid IN (SELECT objid FROM pg_locks WHERE NOT granted)))",
 of_users());
         client
             .batch_execute("SET plan_cache_mode = force_generic_plan; SET jit = off")
@@ -96,7 +94,7 @@ impl SessionMonitor for Monitor {
 
     async fn end(&self, id: u64) -> Result<bool, EngineError> {
         let sql = format!(
-            "SELECT pg_terminate_backend(pid) FROM {} AND pid = {id}",
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE {} AND pid = {id}",
             of_users()
         );
         Ok(self

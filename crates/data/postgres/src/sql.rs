@@ -57,7 +57,7 @@ impl SqlServer for RunningPostgres {
     }
 
     async fn keep_up(&self, _master_user: &str) -> Result<(), EngineError> {
-        keep_up(self, "").await
+        keep_up(self, crate::REPLAY_PRIVILEGES).await
     }
 
     async fn set_master_password(&self, user: &str, verifier: &str) -> Result<(), EngineError> {

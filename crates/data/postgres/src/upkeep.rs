@@ -63,6 +63,13 @@ const CANCELS_ARE_FORBIDDEN: &str = "
 /// SQL that sets the privileges on functions. The master user's module also runs it for each new extension.
 const FUNCTION_PRIVILEGES: &str = include_str!("../module/function_privileges.sql");
 
+/// SQL that lets the master user of a DB instance pause a delayed replica. It counts as an initial privilege, or dumps would have it.
+pub const REPLAY_PRIVILEGES: &str = "
+    GRANT EXECUTE ON FUNCTION pg_catalog.pg_wal_replay_pause(), pg_catalog.pg_wal_replay_resume() TO rds_superuser;
+    UPDATE pg_catalog.pg_init_privs SET initprivs = p.proacl FROM pg_catalog.pg_proc p
+     WHERE objoid = p.oid AND classoid = p.tableoid AND p.oid < 16384 AND p.proname IN ('pg_wal_replay_pause', 'pg_wal_replay_resume');
+";
+
 /// SQL that drops the objects that earlier versions created in every database. A schema of that name that is a user's stays.
 fn without_old_tools() -> String {
     format!(

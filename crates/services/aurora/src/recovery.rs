@@ -309,6 +309,7 @@ fn unplaced(old: &Cluster, now: UnixMillis) -> Cluster {
         replicates: None,
         restore: None,
         credentials_applied: None,
+        inherited_password: None,
         unrepeatable_at: None,
         key_lock: None,
         upgrades: ClusterUpgrades::default(),

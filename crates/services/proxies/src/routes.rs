@@ -133,6 +133,6 @@ fn routes(view: &View, database: &Database) -> Result<[Route; 2], CatalogError> 
     // A cluster's reader endpoint falls back on the writer. A DB proxy's read-only endpoint must not.
     readers
         .targets
-        .retain(|server| !writer.targets.contains(server));
+        .retain(|server| database.is_secondary || !writer.targets.contains(server));
     Ok([writer, readers])
 }

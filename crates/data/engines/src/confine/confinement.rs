@@ -91,6 +91,7 @@ impl Confinement {
         Ok(Sandbox {
             mechanisms: self.mechanisms,
             signals_outside: view.signals_server,
+            is_offline: view.is_offline,
             own: [home.to_path_buf()]
                 .into_iter()
                 .chain(visible_sockets)

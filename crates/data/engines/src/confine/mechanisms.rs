@@ -62,7 +62,7 @@ impl Mechanisms {
             mounts,
             ipc,
             landlock: file_rules::try_version(),
-            seccomp: system_calls::filters(false)
+            seccomp: system_calls::filters(false, false)
                 .and_then(|all| system_calls::apply(&all))
                 .is_ok(),
         }

@@ -16,6 +16,8 @@ pub(crate) struct Sandbox {
     pub(crate) mechanisms: Mechanisms,
     /// Whether the command may signal processes outside its sandbox, as far as its uid permits.
     pub(crate) signals_outside: bool,
+    /// Whether the command may open no connection.
+    pub(crate) is_offline: bool,
     /// The folders that the sandboxed command may write.
     pub(crate) own: Vec<PathBuf>,
     /// The node's folders that the command may read.
@@ -35,7 +37,7 @@ impl Sandbox {
         let filters = self
             .mechanisms
             .seccomp
-            .then(|| system_calls::filters(self.mechanisms.landlock > 0))
+            .then(|| system_calls::filters(self.mechanisms.landlock > 0, self.is_offline))
             .transpose()?;
         Ok(move || {
             prctl::set_no_new_privs()?;

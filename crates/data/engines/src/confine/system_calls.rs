@@ -50,13 +50,16 @@ const X32: u32 = 0x4000_0000;
 
 /// Builds the seccomp filters. Without Landlock they also disable `io_uring`, whose operations bypass seccomp and can create
 /// symlinks.
-pub(super) fn filters(has_landlock: bool) -> io::Result<[BpfProgram; 2]> {
+pub(super) fn filters(has_landlock: bool, is_offline: bool) -> io::Result<[BpfProgram; 2]> {
     let hidden: &[i64] = if has_landlock {
         &[libc::SYS_clone3]
     } else {
         &[libc::SYS_clone3, libc::SYS_io_uring_setup]
     };
-    Ok([refused().map_err(io::Error::other)?, absent(hidden)])
+    Ok([
+        refused(is_offline).map_err(io::Error::other)?,
+        absent(hidden),
+    ])
 }
 
 pub(super) fn apply(filters: &[BpfProgram]) -> io::Result<()> {
@@ -66,8 +69,9 @@ pub(super) fn apply(filters: &[BpfProgram]) -> io::Result<()> {
         .map_err(io::Error::other)
 }
 
-fn refused() -> Result<BpfProgram, BackendError> {
+fn refused(is_offline: bool) -> Result<BpfProgram, BackendError> {
     let mut rules: BTreeMap<_, _> = REFUSED.iter().map(|call| (*call, Vec::new())).collect();
+    rules.extend(is_offline.then(|| (libc::SYS_connect, Vec::new())));
     let new_user = libc::CLONE_NEWUSER as u64;
     for (call, argument, comparison, value) in [
         (
@@ -133,7 +137,7 @@ mod tests {
     fn io_uring_is_absent_without_landlock() {
         // Use a new thread, because a seccomp filter applies only to the installing thread and its descendants.
         let confined = std::thread::spawn(|| {
-            apply(&filters(false).unwrap()).unwrap();
+            apply(&filters(false, false).unwrap()).unwrap();
             let probe = format!("syscall({}, 0, 0); exit($! + 0)", libc::SYS_io_uring_setup);
             std::process::Command::new("perl")
                 .args(["-e", &probe])
@@ -141,5 +145,18 @@ mod tests {
                 .unwrap()
         });
         assert_eq!(confined.join().unwrap().code(), Some(libc::ENOSYS));
+    }
+
+    #[test]
+    fn an_offline_process_listens_and_cannot_connect() {
+        for (is_offline, error) in [(false, None), (true, Some(libc::EPERM))] {
+            let confined = std::thread::spawn(move || {
+                apply(&filters(true, is_offline).unwrap()).unwrap();
+                let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+                let connected = std::net::TcpStream::connect(listener.local_addr().unwrap());
+                connected.err().and_then(|it| it.raw_os_error())
+            });
+            assert_eq!(confined.join().unwrap(), error);
+        }
     }
 }

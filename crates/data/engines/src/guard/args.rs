@@ -2,7 +2,7 @@
 //!
 //! `guard [--account UID:GID] [--lock FILE] [--cgroup DIR] [--workdir DIR] [--lease NS]`
 //! `[--root DIR [--show DIR]… [--beside DIR --at DIR]]`
-//! `[--confine MEANS [--signals any] [--own DIR]… [--shared DIR]… [--programs PATH]…] [--watch no] -- PROGRAM ARG…`
+//! `[--confine MEANS [--signals any] [--connect no] [--own DIR]… [--shared DIR]… [--programs PATH]…] [--watch no] -- PROGRAM ARG…`
 //!
 //! `guard --probe` prints the confinement mechanisms that work.
 
@@ -62,6 +62,7 @@ impl GuardArgs {
                         visible: Vec::new(),
                         programs: Vec::new(),
                         signals_server: false,
+                        is_offline: false,
                         beside: None,
                     });
                 }
@@ -105,6 +106,9 @@ impl GuardArgs {
                 "--signals" if value == "any" => {
                     parsed.sandbox.get_or_insert_default().signals_outside = true
                 }
+                "--connect" if value == "no" => {
+                    parsed.sandbox.get_or_insert_default().is_offline = true
+                }
                 "--watch" if value == "no" => parsed.unwatched = true,
                 _ => return Err(format!("unknown option {name}")),
             }
@@ -146,6 +150,7 @@ impl GuardArgs {
             let mechanisms =
                 serde_json::to_string(&sandbox.mechanisms).expect("mechanisms are plain data");
             option("--signals", sandbox.signals_outside.then(|| "any".into()));
+            option("--connect", sandbox.is_offline.then(|| "no".into()));
             option("--confine", Some(mechanisms.into()));
             for (name, paths) in [
                 ("--own", &sandbox.own),
@@ -194,6 +199,7 @@ mod tests {
                 visible: vec![PathBuf::from("/d"), PathBuf::from("/run/d")],
                 programs: Vec::new(),
                 signals_server: false,
+                is_offline: false,
                 beside: Some(Beside {
                     root: PathBuf::from("/"),
                     at: PathBuf::from("/d/other"),
@@ -205,6 +211,7 @@ mod tests {
                     ..Default::default()
                 },
                 signals_outside: true,
+                is_offline: true,
                 own: vec!["/d".into()],
                 shared: vec!["/modules".into()],
                 programs: vec!["/usr".into()],

@@ -125,6 +125,7 @@ impl EngineRoot {
             visible,
             programs: Vec::new(),
             signals_server: false,
+            is_offline: false,
             beside: None,
         }
     }

@@ -44,6 +44,8 @@ pub struct MountView {
     pub(crate) programs: Vec<PathBuf>,
     /// Whether the sandboxed process must be able to signal a database server that runs under another supervisor process.
     pub signals_server: bool,
+    /// Whether the sandboxed process may open no connection. It can still accept some.
+    pub is_offline: bool,
     /// A second engine's root file system that the process also sees, as `pg_upgrade` needs.
     pub(crate) beside: Option<Beside>,
 }

@@ -106,6 +106,7 @@ impl Place {
                 visible: owned(visible),
                 programs: owned(programs),
                 signals_server: false,
+                is_offline: false,
                 beside: None,
             },
         }

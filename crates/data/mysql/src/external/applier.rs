@@ -17,8 +17,10 @@ use super::source::SourceLog;
 use super::translate::{Step, Translator};
 use crate::REPLICATION_USER;
 use crate::accounts::master_privileges;
+use crate::error::mysql_error;
 use crate::flavour::Flavour;
 use crate::follow::client_tls;
+use crate::follow::text;
 use crate::running::RunningMysql;
 use crate::standby::{NO_SUCH_TABLE, briefly};
 use crate::writes::UNLOGGED;
@@ -84,8 +86,14 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
         return Ok(());
     }
     let is_green = user == REPLICATION_USER;
+    let account = make_account(server, is_green).await?;
     let applier = Applier {
-        account: make_account(server, is_green).await?,
+        session: if is_green {
+            Some(connect_for_large_rows(server, &account).await?)
+        } else {
+            None
+        },
+        account,
         own_tls: is_green.then(|| client_tls(&server.paths().client_tls())),
         flavour: server.flavour(),
         server_id: server.config().await.server_id,
@@ -99,6 +107,21 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
         task,
     });
     Ok(())
+}
+
+/// Opens a session that takes the largest statements. A changed row comes twice and in base64, so one that clients may write does not
+/// fit their limit. A session gets the limit that holds when it begins.
+async fn connect_for_large_rows(
+    server: &RunningMysql,
+    account: &OptsBuilder,
+) -> Result<Conn, EngineError> {
+    const SET: &str = "SET GLOBAL max_allowed_packet =";
+    let limit = "SELECT CAST(@@GLOBAL.max_allowed_packet AS CHAR) AS bytes";
+    let limit = text(&server.ask(DOING, limit).await?, "bytes").unwrap_or_default();
+    server.run(DOING, &format!("{SET} {}", 1 << 30)).await?;
+    let session = Conn::new(account.clone()).await;
+    server.run(DOING, &format!("{SET} {limit}")).await?;
+    session.map_err(mysql_error(DOING))
 }
 
 /// Creates the applier's account. It is not replicated, logs in over the Unix socket, and gets a new password for each attempt.
@@ -120,6 +143,16 @@ async fn make_account(server: &RunningMysql, is_green: bool) -> Result<OptsBuild
         &format!("GRANT {privileges}, {replays} ON *.* TO {account} WITH GRANT OPTION"),
     ];
     server.ask_apart(DOING, &statements).await?;
+    if is_green && server.flavour() == Flavour::Mariadb {
+        // Only a role's administrators may grant it, and no privilege stands for all roles.
+        let administer = format!(
+            "INSERT IGNORE INTO mysql.roles_mapping SELECT 'localhost', '{APPLIER_USER}', User, 'Y' FROM mysql.user \
+             WHERE is_role = 'Y' AND User <> 'PUBLIC'"
+        );
+        server
+            .ask_apart(DOING, &[UNLOGGED, &administer, "FLUSH LOCAL PRIVILEGES"])
+            .await?;
+    }
     Ok(OptsBuilder::default()
         .socket(Some(server.paths().socket().to_string_lossy()))
         .user(Some(APPLIER_USER))
@@ -128,6 +161,8 @@ async fn make_account(server: &RunningMysql, is_green: bool) -> Result<OptsBuild
 }
 
 struct Applier {
+    /// The session, if it had to be opened beforehand.
+    session: Option<Conn>,
     account: OptsBuilder,
     /// The TLS options for connecting to another Quorate server. Set only if the source is the blue side of a blue/green
     /// deployment.
@@ -139,8 +174,11 @@ struct Applier {
 }
 
 impl Applier {
-    async fn follow(self) -> Result<Infallible, Halt> {
-        let mut session = Conn::new(self.account.clone()).await?;
+    async fn follow(mut self) -> Result<Infallible, Halt> {
+        let mut session = match self.session.take() {
+            Some(session) => session,
+            None => Conn::new(self.account.clone()).await?,
+        };
         let order = self.take_order(&mut session).await?;
         let packet: Option<usize> = session.query_first("SELECT @@max_allowed_packet").await?;
         let mut log =

@@ -10,6 +10,7 @@
 mod applier;
 mod batch;
 mod halt;
+mod invoker;
 mod orders;
 mod place;
 mod procedures;

@@ -33,9 +33,13 @@ fn big_endian<'a>(bytes: impl Iterator<Item = &'a u8>) -> u64 {
     bytes.fold(0, |sum, byte| sum << 8 | u64::from(*byte))
 }
 
-/// Builds the `SET` statement that recreates the source session's variables for a logged statement. None if the event is
-/// truncated.
-pub(super) fn session(query: &QueryEvent<'_>, second: u32, flavour: Flavour) -> Option<String> {
+/// Builds the `SET` statement that recreates the source session's variables for a logged statement, and reads that session's account
+/// if the statement depends on it. None if the event is truncated.
+pub(super) fn session(
+    query: &QueryEvent<'_>,
+    second: u32,
+    flavour: Flavour,
+) -> Option<(String, Option<String>)> {
     // Start from these variables' defaults: the binlog omits them when they have their default values.
     let mut set = vec![String::from(
         "auto_increment_increment = 1, auto_increment_offset = 1, lc_time_names = 0",
@@ -46,7 +50,7 @@ pub(super) fn session(query: &QueryEvent<'_>, second: u32, flavour: Flavour) -> 
         set[0] += " /*M!110201 , character_set_collations = '' */";
     }
     let mut fields = Fields(query.status_vars_raw());
-    let mut micros = 0;
+    let (mut micros, mut invoker) = (0, None);
     while let Some(key) = fields.number(1) {
         let mut numbers = |bytes, names: &[&str]| {
             for name in names {
@@ -72,12 +76,12 @@ pub(super) fn session(query: &QueryEvent<'_>, second: u32, flavour: Flavour) -> 
             )),
             7 => numbers(2, &["lc_time_names"])?,
             8 => numbers(2, &["collation_database"])?,
+            11 => invoker = account(fields.counted(1)?, fields.counted(1)?),
             13 | 128 => micros = fields.number(3)?,
             16 => numbers(1, &["explicit_defaults_for_timestamp"])?,
-            // Skip unneeded status variables: the catalog, an update's table map, the user, the databases and the transaction id.
+            // Skip unneeded status variables: the catalog, an update's table map, the databases and the transaction id.
             6 => _ = fields.counted(1)?,
             9 | 17 | 129 => _ = fields.bytes(8)?,
-            11 => _ = (fields.counted(1)?, fields.counted(1)?),
             12 => pass_databases(&mut fields)?,
             131 => set.push(collations(&mut fields)?),
             // An unknown status variable ends the list, as it does for the servers: newer variables come last.
@@ -91,7 +95,20 @@ pub(super) fn session(query: &QueryEvent<'_>, second: u32, flavour: Flavour) -> 
     }
     let set = set.join(", ");
     // The servers parse `timestamp` as a float and truncate it, so append a quarter of a microsecond to preserve the last digit.
-    Some(format!("SET {set}, timestamp = {second}.{micros:06}25"))
+    Some((
+        format!("SET {set}, timestamp = {second}.{micros:06}25"),
+        invoker,
+    ))
+}
+
+/// An account as SQL names it. A role of MariaDB has no host.
+fn account(user: &[u8], host: &[u8]) -> Option<String> {
+    let name = |bytes| identifier(&String::from_utf8_lossy(bytes));
+    match (user, host) {
+        ([], _) => None,
+        (_, []) => Some(name(user)),
+        _ => Some(format!("{}@{}", name(user), name(host))),
+    }
 }
 
 fn switches(bits: u64, flavour: Flavour) -> String {
@@ -228,7 +245,7 @@ mod tests {
         #[test]
         fn rubbish_gives_one_statement_or_none(bytes in prop::collection::vec(prop_oneof![0..18_u8, any::<u8>()], 0..60)) {
             let query = QueryEvent::new(&bytes[..], &b""[..]);
-            let made = [session(&query, 1, Flavour::Mariadb), decimal(Fields(&bytes))];
+            let made = [session(&query, 1, Flavour::Mariadb).map(|it| it.0), decimal(Fields(&bytes))];
             prop_assert!(made.iter().flatten().all(|sql| !sql.contains(';')));
         }
     }

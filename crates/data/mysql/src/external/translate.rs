@@ -8,6 +8,7 @@ use mysql_async::binlog::BinlogChecksumAlg::BINLOG_CHECKSUM_ALG_CRC32 as CRC32;
 use mysql_async::binlog::events::{Event, QueryEvent};
 
 use super::halt::Halt;
+use super::invoker::on_behalf_of;
 use super::place::{Gtid, Place};
 use super::statement::{self, Fields};
 use crate::admin::identifier;
@@ -260,12 +261,15 @@ impl Translator {
             self.run("SET character_set_client = utf8mb4");
             self.run(format!("USE {}", identifier(&query.schema())));
         }
-        self.run(whole(statement::session(
-            query,
-            header.timestamp(),
-            self.flavour,
-        ))?);
-        self.run(sql);
+        let (session, invoker) =
+            whole(statement::session(query, header.timestamp(), self.flavour))?;
+        self.run(session);
+        match invoker {
+            Some(invoker) => on_behalf_of(&invoker, sql, self.flavour)
+                .into_iter()
+                .for_each(|sql| self.run(sql)),
+            None => self.run(sql),
+        }
         Ok(())
     }
 

@@ -27,6 +27,8 @@ pub struct Source {
     pub(super) user: String,
     /// Whether the follower sends semi-synchronous acknowledgements.
     pub(super) answers: bool,
+    /// The seconds that the follower stays behind.
+    pub delay_s: u64,
 }
 
 impl Source {
@@ -37,6 +39,7 @@ impl Source {
             address,
             user: String::from(REPLICATION_USER),
             answers: false,
+            delay_s: 0,
         }
     }
 
@@ -48,6 +51,7 @@ impl Source {
             address,
             user: standby_user(copy),
             answers: true,
+            delay_s: 0,
         }
     }
 }
@@ -107,15 +111,26 @@ impl FollowerError {
     }
 }
 
-/// Starts replicating from `source` at the server's current position. Any relay log from an earlier source must already be
-/// applied.
+/// Starts replicating from `source` at the server's current position. It discards what is left of an earlier relay log.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub async fn follow(server: &RunningMysql, source: &Source) -> Result<(), EngineError> {
+    set_source(server, source).await?;
+    if server.is_stray() {
+        return Ok(());
+    }
+    server.run("follow the writer", "START REPLICA").await
+}
+
+/// As [`follow`], but leaves replication stopped.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn set_source(server: &RunningMysql, source: &Source) -> Result<(), EngineError> {
     match server.flavour() {
-        Flavour::Mariadb => mariadb::follow(server, source).await,
-        Flavour::Mysql => mysql::follow(server, source).await,
+        Flavour::Mariadb => mariadb::set_source(server, source).await,
+        Flavour::Mysql => mysql::set_source(server, source).await,
     }
 }
 
@@ -126,10 +141,12 @@ pub async fn follow(server: &RunningMysql, source: &Source) -> Result<(), Engine
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Io`].
 pub async fn apply_received(server: &RunningMysql) -> Result<bool, EngineError> {
-    set_delay(server, 0).await?;
     match server.flavour() {
         Flavour::Mariadb => mariadb::apply_received(server).await,
-        Flavour::Mysql => mysql::apply_received(server).await,
+        Flavour::Mysql => {
+            set_delay(server, 0).await?;
+            mysql::apply_received(server).await
+        }
     }
 }
 
@@ -183,26 +200,25 @@ pub async fn resume_receiving(server: &RunningMysql) -> Result<(), EngineError> 
 /// Sets a follower's apply delay. A server without a source has no delay.
 pub(crate) async fn set_delay(server: &RunningMysql, seconds: u64) -> Result<(), EngineError> {
     const DOING: &str = "set the delay of a follower";
-    let (status, thread, change) = match server.flavour() {
-        Flavour::Mariadb => (
-            "SHOW SLAVE STATUS",
-            "SLAVE",
-            "CHANGE MASTER TO MASTER_DELAY",
-        ),
+    // MariaDB takes the change only while its receiver is stopped too, and then fetches its relay log again.
+    let (threads, change) = match server.flavour() {
+        Flavour::Mariadb => ("REPLICA", "CHANGE MASTER TO MASTER_DELAY"),
         Flavour::Mysql => (
-            "SHOW REPLICA STATUS",
-            "REPLICA",
+            "REPLICA SQL_THREAD",
             "CHANGE REPLICATION SOURCE TO SOURCE_DELAY",
         ),
     };
-    let present = text(&server.ask(DOING, status).await?, "SQL_Delay");
+    let present = text(
+        &server.ask(DOING, "SHOW REPLICA STATUS").await?,
+        "SQL_Delay",
+    );
     if present.is_none_or(|present| present == seconds.to_string()) {
         return Ok(());
     }
     for sql in [
-        format!("STOP {thread} SQL_THREAD"),
+        format!("STOP {threads}"),
         format!("{change} = {seconds}"),
-        format!("START {thread} SQL_THREAD"),
+        format!("START {threads}"),
     ] {
         server.run(DOING, &sql).await?;
     }

@@ -16,7 +16,7 @@ use crate::running::RunningMysql;
 const ALL_READ: &str = "has read all relay log";
 
 /// Starts replicating from `source`, at the position where the server's own data ends. It may have had another source before.
-pub(super) async fn follow(server: &RunningMysql, source: &Source) -> Result<(), EngineError> {
+pub(super) async fn set_source(server: &RunningMysql, source: &Source) -> Result<(), EngineError> {
     let doing = "follow the writer";
     server.run(doing, "STOP SLAVE").await?;
     let Positions { logged, noted } = positions(server).await?;
@@ -34,16 +34,16 @@ pub(super) async fn follow(server: &RunningMysql, source: &Source) -> Result<(),
     let sql = format!(
         "CHANGE MASTER TO MASTER_HOST = {}, MASTER_PORT = {}, MASTER_USER = {}, MASTER_SSL = 1, \
          MASTER_SSL_CA = {}, MASTER_SSL_CERT = {}, MASTER_SSL_KEY = {}, MASTER_SSL_VERIFY_SERVER_CERT = 1, \
-         MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 1",
+         MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 1, MASTER_DELAY = {}",
         literal(&source.address.ip().to_string())?,
         source.address.port(),
         literal(&source.user)?,
         file(&tls.ca)?,
         file(&tls.cert)?,
         file(&tls.key)?,
+        source.delay_s,
     );
-    server.run(doing, &sql).await?;
-    server.run(doing, "START SLAVE").await
+    server.run(doing, &sql).await
 }
 
 /// Stops a replica's receiver and lets it apply its relay log. True once it has finished, or cannot go further.
@@ -64,6 +64,10 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
         return Ok(true);
     }
     if status.get("Slave_SQL_Running") == "Yes" {
+        if status.number("SQL_Delay") > Some(0) {
+            // It starts again below, without the delay.
+            return server.run(APPLYING, "STOP SLAVE").await.map(|()| false);
+        }
         // An applier without GTIDs is one that this function started earlier, from a relay log position. It applies serially.
         return if status.get("Using_Gtid") == "No" {
             Ok(status.get("Slave_SQL_Running_State").contains(ALL_READ))
@@ -76,7 +80,7 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
     };
     tracing::info!(file, position, "a follower applies its relay log");
     let from = format!(
-        "CHANGE MASTER TO MASTER_USE_GTID = no, RELAY_LOG_FILE = {}, RELAY_LOG_POS = {position}",
+        "CHANGE MASTER TO MASTER_USE_GTID = no, MASTER_DELAY = 0, RELAY_LOG_FILE = {}, RELAY_LOG_POS = {position}",
         literal(&file)?
     );
     server.run(APPLYING, &from).await?;

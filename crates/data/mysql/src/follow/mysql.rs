@@ -26,7 +26,7 @@ const FOLLOWING: &str = "follow the writer";
 const NOT_THERE: u32 = 1236;
 const NOT_THERE_EITHER: u32 = 13114;
 
-pub(super) async fn follow(server: &RunningMysql, source: &Source) -> Result<(), EngineError> {
+pub(super) async fn set_source(server: &RunningMysql, source: &Source) -> Result<(), EngineError> {
     // Safe to reset: the relay log is fully applied, or the replication metadata was copied from another server.
     forget(server, FOLLOWING).await?;
     let more = more_than(server, source).await?;
@@ -43,16 +43,16 @@ pub(super) async fn follow(server: &RunningMysql, source: &Source) -> Result<(),
     let sql = format!(
         "CHANGE REPLICATION SOURCE TO SOURCE_HOST = {}, SOURCE_PORT = {}, SOURCE_USER = {}, SOURCE_SSL = 1, SOURCE_SSL_CA = {}, \
          SOURCE_SSL_CERT = {}, SOURCE_SSL_KEY = {}, SOURCE_SSL_VERIFY_SERVER_CERT = 1, SOURCE_AUTO_POSITION = 1, \
-         SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 0",
+         SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 0, SOURCE_DELAY = {}",
         literal(&source.address.ip().to_string())?,
         source.address.port(),
         literal(&source.user)?,
         file(&tls.ca)?,
         file(&tls.cert)?,
         file(&tls.key)?,
+        source.delay_s,
     );
-    server.run(FOLLOWING, &sql).await?;
-    server.run(FOLLOWING, "START REPLICA").await
+    server.run(FOLLOWING, &sql).await
 }
 
 /// The transactions that a server has and its source lacks.

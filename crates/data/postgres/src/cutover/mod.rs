@@ -1,5 +1,6 @@
 //! PostgreSQL's part in blue/green deployments: one publication and one subscription for each database with tables.
 
+mod baseline;
 mod obstacles;
 mod replication;
 mod server;

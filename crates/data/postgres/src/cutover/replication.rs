@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_engines::{EngineError, Subscription};
 
-use super::obstacles::BASELINE;
+use super::baseline::BASELINE;
 use super::session::{RELATIONS, Session, databases, texts};
 use crate::conninfo::quote;
 use crate::roles::{identifier, literal};
@@ -99,11 +99,11 @@ pub(super) async fn subscribe(
         {
             let slot = slot_name(&session).await?;
             let fork = literal(&wanted.fork.0);
-            let demotion = demotion(&session, &own).await?;
+            let (options, demotion) = demotion(&session, &own).await?;
             session.run(&format!(
                 "SET statement_timeout = 0;
                 CREATE SUBSCRIPTION {NAME} CONNECTION {conninfo} PUBLICATION {NAME}
-                    WITH (create_slot = false, slot_name = '{slot}', copy_data = false, enabled = false, streaming = off);
+                    WITH (create_slot = false, slot_name = '{slot}', copy_data = false, enabled = false, streaming = off{options});
                 SELECT pg_replication_origin_advance('pg_' || s.oid, {fork}) FROM {own};
                 DROP PUBLICATION {NAME}; {demotion}"
             )).await?;
@@ -116,16 +116,24 @@ pub(super) async fn subscribe(
     Ok((!stopped.is_empty()).then(|| format!("No changes are applied to {}. The green side's log says why: it may have been written to, or have fewer max_logical_replication_workers than databases.", stopped.join(", "))))
 }
 
-/// The SQL that makes an ordinary role the owner of a subscription, with the privileges of the tables' owners. Empty from
-/// PostgreSQL 16 on.
+/// A subscription's further options, and the SQL that makes an ordinary role its owner, with the privileges of the tables' owners.
 ///
 /// Before version 16, a logical replication worker runs users' triggers and constraints as the subscription's owner. That owner
-/// must not be a superuser.
-async fn demotion(session: &Session, subscription: &str) -> Result<String, EngineError> {
+/// must not be a superuser. Later workers act as each table's owner, and so need none of this, unless row security binds that owner.
+async fn demotion(
+    session: &Session,
+    subscription: &str,
+) -> Result<(&'static str, String), EngineError> {
     let is_old = "SELECT '' WHERE current_setting('server_version_num')::int < 160000";
-    if session.texts(is_old).await?.is_empty() {
-        return Ok(String::new());
-    }
+    let binds_owners =
+        "SELECT '' FROM pg_class WHERE relrowsecurity AND relforcerowsecurity LIMIT 1";
+    let options = if !session.texts(is_old).await?.is_empty() {
+        ""
+    } else if !session.texts(binds_owners).await?.is_empty() {
+        ", run_as_owner = true, password_required = false"
+    } else {
+        return Ok(("", String::new()));
+    };
     let grants = format!(
         "SELECT 'CREATE ROLE {NAME} LOGIN BYPASSRLS;' WHERE to_regrole('{NAME}') IS NULL
         UNION ALL SELECT format('GRANT CONNECT ON DATABASE %I TO {NAME};', current_database())
@@ -135,10 +143,11 @@ async fn demotion(session: &Session, subscription: &str) -> Result<String, Engin
         ORDER BY 1"
     );
     // Update the catalog directly: ALTER SUBSCRIPTION accepts only a superuser as the new owner.
-    Ok(format!(
+    let sql = format!(
         "{} UPDATE pg_subscription SET subowner = to_regrole('{NAME}') WHERE oid = (SELECT s.oid FROM {subscription})",
         session.texts(&grants).await?.concat()
-    ))
+    );
+    Ok((options, sql))
 }
 
 /// Lists the databases whose logical replication workers have not yet received this WAL position. A worker that has received a

@@ -7,8 +7,9 @@ use quorate_engines::{
 };
 
 use super::session::{DOING, Session, texts};
-use super::{obstacles, replication, tables};
+use super::{baseline, obstacles, replication, tables};
 use crate::config::CLOSED;
+use crate::roles::{identifier, literal};
 use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE, RunningPostgres};
 
 fn parse(position: &Position) -> Result<WalPosition, EngineError> {
@@ -40,7 +41,7 @@ impl Cutover for RunningPostgres {
 
     async fn publish(&self, master_user: &str) -> Result<(), EngineError> {
         replication::publish(self).await?;
-        obstacles::record_baseline(self, master_user).await
+        baseline::record_baseline(self, master_user).await
     }
 
     async fn barrier(&self) -> Result<Position, EngineError> {
@@ -106,6 +107,27 @@ impl Cutover for RunningPostgres {
 
     async fn refresh(&self, view: &TableSpec) -> Result<(), EngineError> {
         tables::refresh(self, view).await
+    }
+
+    async fn refreshed_views(&self) -> Result<Vec<TableSpec>, EngineError> {
+        tables::refreshed_views(self).await
+    }
+
+    async fn unreplicated_password(&self, user: &str) -> Result<Option<String>, EngineError> {
+        let sql = format!(
+            "SELECT rolpassword FROM pg_authid WHERE rolname = {}",
+            literal(user)
+        );
+        Ok(texts(&*self.admin().await?, &sql).await?.pop())
+    }
+
+    async fn take_password(&self, user: &str, verifier: &str) -> Result<(), EngineError> {
+        let sql = format!(
+            "ALTER ROLE {} PASSWORD {}",
+            identifier(user),
+            literal(verifier)
+        );
+        Session::open(self, ADMIN_DATABASE).await?.run(&sql).await
     }
 
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {

@@ -4,7 +4,7 @@ use futures_util::future::try_join_all;
 use quorate_engines::{EngineError, PendingChecksum, SequenceValue, TableKind, TableSpec};
 use tokio_postgres::error::SqlState;
 
-use super::session::{DOING, RELATIONS, Session, databases};
+use super::session::{DOING, RELATIONS, Session, databases, query_each_database};
 use crate::RunningPostgres;
 use crate::checksums::SESSION;
 use crate::error::sql_error;
@@ -100,6 +100,35 @@ pub(super) async fn snapshot(
 pub(super) async fn refresh(server: &RunningPostgres, view: &TableSpec) -> Result<(), EngineError> {
     let session = Session::open(server, &view.database).await?;
     session.run(&format!("SET statement_timeout = 0; SET search_path = \"$user\", public; REFRESH MATERIALIZED VIEW {}", view.name)).await
+}
+
+/// The materialized views that were refreshed since the last call. A refresh makes a new file, or else counts as changed rows. A
+/// session's counts arrive when it ends, at the latest.
+pub(super) async fn refreshed_views(
+    server: &RunningPostgres,
+) -> Result<Vec<TableSpec>, EngineError> {
+    let sql = format!(
+        "SELECT c.oid::regclass::text, concat((relfilenode, pg_stat_get_tuples_inserted(c.oid), pg_stat_get_tuples_deleted(c.oid),
+            CASE WHEN NOT current_setting('track_counts')::bool THEN random() END))
+        FROM {RELATIONS} AND relkind = 'm' AND relispopulated ORDER BY c.oid"
+    );
+    let mut known = server.view_versions.lock().await;
+    let mut views = Vec::new();
+    for (database, rows) in query_each_database(server, &sql).await? {
+        for row in rows {
+            let (name, version): (String, String) = (row.get(0), row.get(1));
+            if known.insert((database.clone(), name.clone()), version.clone()) != Some(version) {
+                views.push(TableSpec {
+                    database: database.clone(),
+                    name,
+                    columns: Vec::new(),
+                    bytes: 0,
+                    kind: TableKind::MaterializedView,
+                });
+            }
+        }
+    }
+    Ok(views)
 }
 
 pub(super) async fn sequences(server: &RunningPostgres) -> Result<Vec<SequenceValue>, EngineError> {

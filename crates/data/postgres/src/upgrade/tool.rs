@@ -31,6 +31,7 @@ pub struct PostgresUpgrade {
     new: PostgresHost,
     paths: MemberPaths,
     place: MemberPaths,
+    built_in: &'static str,
 }
 
 impl PostgresUpgrade {
@@ -48,7 +49,14 @@ impl PostgresUpgrade {
             new,
             paths,
             place,
+            built_in: "",
         }
+    }
+
+    /// Adds SQL that creates objects in `pg_catalog`, on which users' views and functions may depend.
+    #[must_use]
+    pub fn with_built_in(self, built_in: &'static str) -> PostgresUpgrade {
+        PostgresUpgrade { built_in, ..self }
     }
 
     /// Initializes the empty database that `pg_upgrade` fills, and briefly runs a server of the new version on it with `config`.
@@ -63,12 +71,16 @@ impl PostgresUpgrade {
             .await?;
         tools.with_segment_bytes(old.segment_bytes).initdb().await?;
         let server = PostgresServer::new(self.new.clone(), self.place.clone(), Limits::default());
+        let server = server.for_rehearsal();
         let running = server.start(config.clone(), None, EMPTY_WAIT).await?;
+        let mut additions = String::from(self.built_in);
         if locales::are_used(&self.place.data()) {
-            // Add the bundled collations to the templates, from which `pg_upgrade` creates users' databases: it does not dump
-            // objects in `pg_catalog`.
+            additions += &locales::collations();
+        }
+        if !additions.is_empty() {
+            // `pg_upgrade` creates users' databases from the templates, and does not dump objects in `pg_catalog`.
             for database in ["template1", "postgres", "template0"] {
-                add_collations(&running, database).await?;
+                add_to_catalog(&running, database, &additions).await?;
             }
         }
         running.stop(StopMode::Fast, EMPTY_WAIT).await?;
@@ -242,8 +254,12 @@ async fn refuse_logical_slots(server: &RunningPostgres) -> Result<(), EngineErro
     })
 }
 
-/// Adds the collations of Quorate's bundled locales to a database. The server must have no other clients.
-async fn add_collations(server: &RunningPostgres, database: &str) -> Result<(), EngineError> {
+/// Runs SQL in a database, also in a closed template. The server must have no other clients.
+async fn add_to_catalog(
+    server: &RunningPostgres,
+    database: &str,
+    sql: &str,
+) -> Result<(), EngineError> {
     let admin = server.admin().await?;
     let name = identifier(database);
     let is_closed = database == "template0";
@@ -253,7 +269,7 @@ async fn add_collations(server: &RunningPostgres, database: &str) -> Result<(), 
     }
     let client = server.admin.connect(database, Commits::Local).await;
     let client = client.map_err(sql_error(format!("connect to {database}")))?;
-    run(&client, "add collations", &locales::collations()).await?;
+    run(&client, "add collations and functions", sql).await?;
     if is_closed {
         run(&admin, "close a template", &allow(false)).await?;
     }

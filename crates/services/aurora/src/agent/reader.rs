@@ -85,9 +85,10 @@ impl Member {
             return Ok(Progress::Done);
         }
         self.is_current |= following.streams;
-        if following.lag_ms != Some(0) {
-            server.cluster.end_blockers().await?;
-        }
+        server
+            .cluster
+            .end_blockers(following.lag_ms != Some(0))
+            .await?;
         if assignment.cluster().unwritable.is_some() && !following.streams {
             return self.read_alone(assignment, &server).await;
         }

@@ -243,7 +243,7 @@ impl Member {
         }
         let following = server.cluster.following().await?;
         if following.lag_ms != Some(0) {
-            server.cluster.end_blockers().await?;
+            server.cluster.end_blockers(true).await?;
         }
         server.cluster.keep_lags(self, assignment).await?;
         Ok(following.streams)

@@ -225,7 +225,7 @@ impl Member {
         self.storage.poll(&status, Instant::now())
     }
 
-    /// Applies the master password in the cluster's record, if the engine has another. A replica cluster keeps its source's.
+    /// Applies a master password that was asked for, once. A replica cluster keeps its source's.
     async fn keep_password(
         &self,
         assignment: &Assignment,
@@ -237,10 +237,12 @@ impl Member {
         if is_applied || assignment.cluster().followed().is_some() {
             return Ok(false);
         }
-        server
-            .sql
-            .set_master_password(&settings.master_username, settings.master_verifier.expose())
-            .await?;
+        if assignment.cluster().inherited_password.as_ref() != Some(&fingerprint) {
+            let verifier = settings.master_verifier.expose();
+            let sql = &server.sql;
+            sql.set_master_password(&settings.master_username, verifier)
+                .await?;
+        }
         assignment
             .change(&self.host, |cluster, at| {
                 records::credentials_taken(cluster, at, &fingerprint)

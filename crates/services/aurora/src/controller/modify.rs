@@ -32,7 +32,8 @@ pub(super) fn plan_modification(world: &World, stored: &Stored<Cluster>) -> Opti
 
 fn take_password(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let mut record = stored.record.clone();
-    record.settings.master_verifier = record.pending.master_verifier.take()?;
+    let verifier = record.pending.master_verifier.take()?;
+    record.ask_password(verifier);
     settle_pending(&mut record);
     if record.desired == Desired::Running {
         record.status = ClusterStatus::ResettingMasterCredentials;

@@ -120,7 +120,7 @@ struct LogSource {
 
 impl Member {
     /// The time before which all of the instance's log is archived; none if its log is not being archived.
-    pub(super) fn archived_until(&self) -> Result<Option<UnixMillis>, CatalogError> {
+    pub(crate) fn archived_until(&self) -> Result<Option<UnixMillis>, CatalogError> {
         let chains = self
             .backup()?
             .map(|backup| backup.record.chains)

@@ -27,6 +27,8 @@ pub(crate) struct Assignment {
     pub(crate) source: Option<Instance>,
     /// The resource ids of this instance's read replicas.
     pub(crate) replicas: Vec<String>,
+    /// The longest delay among those in this region.
+    pub(crate) longest_delay_s: u64,
     /// Whether the node of the DB instance's primary is being decommissioned.
     primary_leaves: bool,
 }
@@ -50,10 +52,11 @@ impl Assignment {
             .map(|stored| stored.record);
         let abroad = followers.filter(|follower| follower.source == resource_id);
         let clusters = view.select(|it: &Cluster| it.followed() == Some(resource_id))?;
-        let replicas = view
-            .lookup(&stored.id, |it: &Instance| {
-                it.source.as_ref() == Some(&stored.id)
-            })?
+        let near = view.lookup(&stored.id, |it: &Instance| {
+            it.source.as_ref() == Some(&stored.id)
+        })?;
+        let longest_delay_s = near.iter().filter_map(|it| it.record.replica_delay_s).max();
+        let replicas = near
             .into_iter()
             .map(|replica| replica.record.resource_id)
             .chain(abroad.filter_map(|follower| follower.replica))
@@ -77,6 +80,7 @@ impl Assignment {
             audit: options.and_then(|mut group| group.record.options.remove(AUDIT_OPTION)),
             source,
             replicas,
+            longest_delay_s: longest_delay_s.unwrap_or(0),
             primary_leaves,
         }))
     }

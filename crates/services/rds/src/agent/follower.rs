@@ -7,7 +7,7 @@ use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::decide::member::MemberFacts;
 use crate::decide::renewal::{RenewalStep, decide_standby_renewal};
-use crate::model::{EngineState, Order};
+use crate::model::{EngineState, Instance, Order};
 use crate::proxies::Interruption;
 
 impl Member {
@@ -153,5 +153,18 @@ impl Member {
             return Ok(true);
         }
         Ok(false)
+    }
+
+    /// Records whether a user has paused this read replica.
+    pub(super) async fn note_pause(
+        &self,
+        assignment: &Assignment,
+        is_paused: bool,
+    ) -> Result<(), StepError> {
+        if is_paused != assignment.instance().is_replication_paused {
+            let note = |instance: &mut Instance| instance.is_replication_paused = is_paused;
+            assignment.change(&self.host, None, note).await?;
+        }
+        Ok(())
     }
 }

@@ -167,6 +167,8 @@ pub(crate) struct Member {
     pub(crate) restarts_as: Option<&'static str>,
     /// Whether the SQL roles and the initial database are known to exist.
     pub(crate) bootstrapped: bool,
+    /// Where a paused PostgreSQL replica stops replaying, for its promotion at this epoch.
+    pub(crate) replay_ends_at: Option<(quorate_base::Epoch, quorate_engines::WalPosition)>,
     pub(crate) report: MemberReport,
 }
 
@@ -222,6 +224,7 @@ impl Member {
             rebooting: false,
             restarts_as: Some("its node had ended"),
             bootstrapped: false,
+            replay_ends_at: None,
             report,
         }
     }

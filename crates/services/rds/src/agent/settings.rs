@@ -122,10 +122,12 @@ impl Member {
         upstream: Option<Upstream>,
         synchronous_standby: Option<String>,
     ) -> PostgresConfig {
+        let mut parameters = wanted.settings.clone();
+        self.limit_replay(instance, &mut parameters);
         PostgresConfig {
             listen,
             cluster_name: instance.resource_id.to_lowercase(),
-            parameters: wanted.settings.clone(),
+            parameters,
             tls: self.paths.server_tls(),
             force_ssl: wanted.force_ssl,
             token_logins: self.token_logins(instance, wanted),

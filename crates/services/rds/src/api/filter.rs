@@ -28,6 +28,12 @@ impl Filters {
         Ok(Filters(filters))
     }
 
+    /// The values of the filters with this name.
+    pub(crate) fn values<'f>(&'f self, name: &'f str) -> impl Iterator<Item = &'f str> {
+        let named = self.0.iter().filter(move |(it, _)| it == name);
+        named.flat_map(|(_, values)| values).map(String::as_str)
+    }
+
     /// Whether a described resource passes all of the request's `Filters`. `matches(name, value)` says whether the resource has
     /// that value for that filter.
     pub(crate) fn pass(&self, matches: impl Fn(&str, &str) -> bool) -> bool {

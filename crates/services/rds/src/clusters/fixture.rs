@@ -125,6 +125,7 @@ pub fn cluster(members: u16) -> Cluster {
         opened: None,
         upgrades: ClusterUpgrades::default(),
         credentials_applied: Some(verifier.fingerprint()),
+        inherited_password: None,
         unrepeatable_at: None,
         instance_snapshot: None,
         key_lock: None,

@@ -84,6 +84,8 @@ pub fn member_parameters(
         force_ssl: force_ssl(version, Some(merged)),
         token_logins: cluster.settings.iam_authentication,
     };
+    // Readers share the writer's pages, so they cannot stay behind.
+    wanted.settings.remove(quorate_postgres::APPLY_DELAY);
     let later = Program::of_version(version)
         .traits()
         .later_defaults_of_clusters;

@@ -86,6 +86,7 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Opt
 fn take_password(world: &World, stored: &Stored<Instance>) -> Plan {
     let mut record = stored.record.clone();
     if let Some(verifier) = record.pending.master_verifier.take() {
+        verifier.mark_unapplied(&mut record.credentials_applied);
         record.settings.master_verifier = verifier;
     }
     if record.pending.is_empty() {
@@ -129,6 +130,9 @@ fn take(
     let mut record = stored.record.clone();
     let mut pending = due(&mut record.pending);
     record.upgrade = begun_upgrade(&mut pending);
+    if let Some(verifier) = &pending.master_verifier {
+        verifier.mark_unapplied(&mut record.credentials_applied);
+    }
     let settings = &mut record.settings;
 
     record.status = if pending.engine_version.is_some() || record.upgrade.is_some() {

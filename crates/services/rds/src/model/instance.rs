@@ -39,9 +39,12 @@ pub struct Instance {
     pub status_detail: Option<String>,
     /// The instance that this one is a read replica of. Cleared by promotion.
     pub source: Option<String>,
-    /// Whether a user has called `mysql.rds_stop_replication` on this read replica.
+    /// Whether a user has paused this read replica, by `mysql.rds_stop_replication` or `pg_wal_replay_pause`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_replication_paused: bool,
+    /// The seconds that this read replica of MySQL or MariaDB stays behind; none until it has run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replica_delay_s: Option<u64>,
     /// The instance's members, its primary and its failover epoch.
     pub topology: Topology,
     /// The instance's endpoint address. It changes only with the port, or when another instance takes over this instance's name.
@@ -193,6 +196,19 @@ pub enum Desired {
 }
 
 impl Instance {
+    /// Whether it has never taken a write, as a read replica has not until its promotion ends. Otherwise a follower that is promoted
+    /// must apply all that it has.
+    #[must_use]
+    pub fn has_only_followed(&self) -> bool {
+        self.credentials_applied.is_none()
+    }
+
+    /// Whether it is a read replica that users may keep behind. A blue/green deployment's green side must catch up.
+    #[must_use]
+    pub fn may_be_delayed(&self) -> bool {
+        self.source.is_some() && self.access.is_open()
+    }
+
     /// Whether a modification waits for a standby. That may never be built, so the user can still turn Multi-AZ off.
     #[must_use]
     pub fn awaits_standby(&self) -> bool {
@@ -222,6 +238,7 @@ impl Instance {
             status_detail: None,
             source: None,
             is_replication_paused: false,
+            replica_delay_s: None,
             topology: Topology {
                 epoch: quorate_base::Epoch::FIRST,
                 ..Topology::default()

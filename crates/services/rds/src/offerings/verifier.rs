@@ -56,6 +56,14 @@ impl PasswordVerifier {
         BASE64.encode(&Sha256::digest(self.0.as_bytes())[..12])
     }
 
+    /// Makes the fingerprint of what an engine was given differ from this one. MariaDB's hash has no salt, and its password may have
+    /// been changed by SQL since.
+    pub fn mark_unapplied(&self, applied: &mut Option<String>) {
+        if *applied == Some(self.fingerprint()) {
+            *applied = Some(String::from("asked again"));
+        }
+    }
+
     fn with_salt(password: &str, salt: &[u8]) -> PasswordVerifier {
         let salted = salted_password(password.as_bytes(), salt);
         let client_key = mac(&salted, b"Client Key");

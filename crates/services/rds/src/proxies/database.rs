@@ -16,6 +16,8 @@ pub struct Database {
     pub resource_id: String,
     pub is_cluster: bool,
     pub is_read_replica: bool,
+    /// Whether it is a cluster that follows another, so that even its writer only serves reads.
+    pub is_secondary: bool,
     pub engine_version: String,
     pub desired: Desired,
     pub epoch: Epoch,
@@ -96,6 +98,7 @@ impl Database {
             name: reported_name(&id).to_owned(),
             is_cluster: record.cluster.is_some(),
             is_read_replica: record.source.is_some(),
+            is_secondary: false,
             engine_version: record.settings.engine_version,
             desired: record.desired,
             epoch: record.topology.epoch,
@@ -116,6 +119,7 @@ impl Database {
             name: id,
             is_cluster: true,
             is_read_replica: false,
+            is_secondary: record.replicates.is_some(),
             members: members.collect(),
             desired: record.desired,
             epoch: record.epoch,
@@ -152,7 +156,7 @@ impl Database {
     pub fn reader_endpoint(&self) -> Option<String> {
         self.members
             .iter()
-            .any(|it| !it.is_writer)
+            .any(|it| !it.is_writer || self.is_secondary)
             .then(|| reader_endpoint_id(&self.name))
     }
 }

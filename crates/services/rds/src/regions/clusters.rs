@@ -71,7 +71,7 @@ impl Envoy {
                 txn = self.take_seed(&following, &mut record, source.seed)?;
             }
             if record.global.is_some() {
-                record.settings.master_verifier = source.cluster.settings.master_verifier.clone();
+                record.inherit_password(source.cluster.settings.master_verifier.clone());
             }
             if let Some(replicates) = &mut record.replicates {
                 replicates

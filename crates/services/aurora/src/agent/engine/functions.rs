@@ -79,7 +79,11 @@ pub(super) const AURORA_FUNCTIONS: &str = r"
                        format('kill -9 %s %s %s', postmaster, others, pg_backend_pid()));
     END
     $body$;
-    REVOKE ALL ON FUNCTION pg_catalog.aurora_inject_crash(text) FROM rds_superuser;
+    DO $do$ BEGIN
+        IF to_regrole('rds_superuser') IS NOT NULL THEN
+            REVOKE ALL ON FUNCTION pg_catalog.aurora_inject_crash(text) FROM rds_superuser;
+        END IF;
+    END $do$;
     UPDATE pg_catalog.pg_proc SET proacl = NULL
      WHERE oid = 'pg_catalog.aurora_inject_crash(text)'::regprocedure AND proacl IS NOT NULL;
 ";

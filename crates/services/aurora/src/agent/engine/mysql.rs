@@ -153,8 +153,12 @@ impl ClusterServer for ClusterMysql {
             .await
     }
 
-    async fn end_blockers(&self) -> Result<(), EngineError> {
-        self.blockers.lock().await.end_overdue(&self.running).await
+    async fn end_blockers(&self, lags: bool) -> Result<(), EngineError> {
+        self.blockers
+            .lock()
+            .await
+            .end_overdue(&self.running, lags)
+            .await
     }
 
     async fn keep_source(&self, _member: &Member, writer: SocketAddr) -> Result<bool, StepError> {

@@ -156,7 +156,7 @@ impl ClusterServer for RunningPostgres {
         Ok(())
     }
 
-    async fn end_blockers(&self) -> Result<(), EngineError> {
+    async fn end_blockers(&self, _lags: bool) -> Result<(), EngineError> {
         Ok(())
     }
 
@@ -220,7 +220,8 @@ impl ClusterServer for RunningPostgres {
         let new = member.host.base.postgres(&wanted.major.to)?;
         let listen = listen_address(&member.host.base, None)?;
         Ok(Arc::new(PostgresUpgradeTool {
-            tool: PostgresUpgrade::new(old, new, member.paths.clone(), place.clone()),
+            tool: PostgresUpgrade::new(old, new, member.paths.clone(), place.clone())
+                .with_built_in(AURORA_FUNCTIONS),
             later: member.later_postgres(assignment, wanted, listen, place)?,
             server: self,
         }))

@@ -138,7 +138,7 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     async fn keep_lags(&self, member: &Member, assignment: &Assignment) -> Result<(), EngineError>;
 
     /// Has a reader end the sessions that hold up its replay, unless it does so by itself.
-    async fn end_blockers(&self) -> Result<(), EngineError>;
+    async fn end_blockers(&self, lags: bool) -> Result<(), EngineError>;
 
     /// Makes this server replicate from the writer at this address. Returns true if that changed its replication source.
     async fn keep_source(&self, member: &Member, writer: SocketAddr) -> Result<bool, StepError>;

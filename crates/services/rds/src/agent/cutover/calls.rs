@@ -33,6 +33,8 @@ pub(super) enum Request {
     Checksum(String),
     Refresh(TableSpec),
     Complete(Vec<SequenceValue>),
+    /// A user and the hash of its password.
+    Password(String, String),
 }
 
 type Snapshots = Arc<Mutex<BTreeMap<String, PendingChecksum>>>;
@@ -143,6 +145,10 @@ async fn answer(
         }
         Request::Refresh(view) => {
             server.refresh(&view).await?;
+            done
+        }
+        Request::Password(user, verifier) => {
+            server.take_password(&user, &verifier).await?;
             done
         }
         Request::Complete(sequences) => {

@@ -29,6 +29,7 @@ impl Comparison<'_> {
     /// Compares the blue and green tables, and returns a sentence for each table that differs. The controller bounds the time.
     pub(super) async fn differences(&self) -> Result<Vec<String>, StepError> {
         let mut found = Vec::new();
+        self.blue.refreshed_views().await?;
         for table in self.blue.tables().await? {
             let is_view = table.kind == TableKind::MaterializedView;
             if (is_view || table.bytes < SMALL_BYTES)
@@ -56,6 +57,23 @@ impl Comparison<'_> {
             }
         }
         Ok(found)
+    }
+
+    /// Gives the green side what replication has left out since the comparison. The blue side must be closed, and the green one must
+    /// have caught up.
+    pub(super) async fn carry_over(&self, blue: &Side) -> Result<(), StepError> {
+        for view in self.blue.refreshed_views().await? {
+            self.host
+                .ask_writer(self.green, Request::Refresh(view))
+                .await?;
+        }
+        let (master, recorded) = blue.master();
+        let stored = self.blue.unreplicated_password(master).await?;
+        if let Some(verifier) = stored.filter(|it| it != recorded.expose()) {
+            let request = Request::Password(master.to_owned(), verifier);
+            self.host.ask_writer(self.green, request).await?;
+        }
+        Ok(())
     }
 
     /// Whether the green side catches up with the blue side's current commits within `REACH_WITHIN`.

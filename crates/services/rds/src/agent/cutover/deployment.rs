@@ -182,7 +182,7 @@ impl Task {
             }
             Stage::Following => Ok(summary(server.obstacles(master).await?)),
             Stage::Comparing(_) => self.compare(blue, &sides).await,
-            Stage::Closed(..) => self.hand_over(master, &sides).await,
+            Stage::Closed(..) => self.hand_over(blue, &sides).await,
             _ => Ok(None),
         }
     }
@@ -240,14 +240,14 @@ impl Task {
 
     async fn hand_over(
         &self,
-        master: &str,
+        blue: &Side,
         sides: &Comparison<'_>,
     ) -> Result<Option<String>, StepError> {
         while !sides.blue.exclude_clients().await? {
             sleep(POLL_EVERY).await;
         }
         let (obstacles, sequences, caught_up) = tokio::join!(
-            sides.blue.obstacles(master),
+            sides.blue.obstacles(blue.master().0),
             sides.blue.sequences(),
             sides.catch_up()
         );
@@ -258,6 +258,7 @@ impl Task {
             return Ok(Some(why));
         }
         caught_up?;
+        sides.carry_over(blue).await?;
         self.host
             .ask_writer(sides.green, Request::Complete(sequences?))
             .await?;

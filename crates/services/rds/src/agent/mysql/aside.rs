@@ -20,13 +20,10 @@ impl Member {
         let host = self
             .host
             .mysql(&assignment.instance().settings.engine_version)?;
-        let mut parameters = assignment.wanted()?.settings;
-        // Users' scheduled events must not run on this temporary copy.
-        parameters.insert(String::from("event_scheduler"), String::from("OFF"));
         let config = MysqlConfig {
             listen: self.listen_address(None)?,
             server_id: server_id(&self.resource_id),
-            parameters,
+            parameters: assignment.wanted()?.settings,
             role: MysqlRole::Writer {
                 doublewrite: true,
                 in_order: false,
@@ -40,7 +37,7 @@ impl Member {
         };
         let paths = MysqlPaths::new(place.root(), &self.host.account)?;
         let server = MysqlServer::new(host, paths, limits(assignment.instance()));
-        Ok((server, config))
+        Ok((server.for_rehearsal(), config))
     }
 
     /// A server of the upgrade's target version, on a copy that clients cannot reach.

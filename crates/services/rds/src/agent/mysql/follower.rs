@@ -8,8 +8,8 @@ use quorate_control::Progress;
 use quorate_engines::{EngineError, MemberMarker, MemberRole, StopMode};
 use quorate_mysql::{
     FollowState, FollowerError, RunningMysql, Source, UNREPEATABLE, apply_received, apply_rest,
-    differs_from_source, follow, follow_state, keep_applying, keep_configuration, keep_last_log,
-    keep_logs, keep_own_accounts, resume_receiving, stand_alone, undo_unanswered,
+    differs_from_source, follow, follow_state, forget_delay, keep_applying, keep_last_log,
+    keep_logs, keep_own_accounts, resume_receiving, set_source, stand_alone, undo_unanswered,
 };
 
 use crate::agent::assignment::Assignment;
@@ -81,9 +81,7 @@ impl Member {
             }
         }
         let state = keep_applying(server).await?;
-
-        let is_stopped = state.is_some_and(|state| state.is_stopped);
-        let is_paused = is_replica && self.record_pause(assignment, is_stopped).await?;
+        let is_paused = is_replica && self.keep_pause(assignment, state).await?;
         self.watch_data(assignment).await;
         self.storage_full = self.follower_lacks_space(facts);
         // Check for divergence after reading the state, so that a caught-up standby is never reported as ready unchecked.
@@ -118,8 +116,9 @@ impl Member {
             data: self.data_report(),
         });
         if let Some(upstream) = &facts.upstream
-            && !is_paused
-            && self.keep_source(assignment, server, upstream).await?
+            && self
+                .keep_source(assignment, server, upstream, is_paused)
+                .await?
         {
             return Ok(Progress::Done);
         }
@@ -130,12 +129,12 @@ impl Member {
             .await?;
         if !is_replica {
             self.give_mysql_parameters(assignment, server).await?;
-        } else if self.maintain_replica(assignment, server, is_paused).await? {
+        } else if self.maintain_replica(assignment, server).await? {
             return Ok(Progress::Done);
         }
         keep_own_accounts(server, None).await?;
         // Retain the standby's unarchived binlogs: after a failover, archiving continues from them.
-        keep_logs(server, self.archived_until()?).await?;
+        keep_logs(server, self.log_needed_from(assignment)?).await?;
         if is_paused {
             self.stream.started();
             return Ok(Progress::Steady);
@@ -173,33 +172,11 @@ impl Member {
         Ok(false)
     }
 
-    /// Returns whether a user has paused this replica's replication, and records that in the catalog for the API's status.
-    async fn record_pause(
-        &self,
-        assignment: &Assignment,
-        is_stopped: bool,
-    ) -> Result<bool, StepError> {
-        let was_started = self
-            .engine
-            .as_ref()
-            .is_some_and(|engine| engine.follows.is_some());
-        let is_paused = was_started && is_stopped;
-        if is_paused != assignment.instance().is_replication_paused {
-            assignment
-                .change(&self.host, None, |instance| {
-                    instance.is_replication_paused = is_paused
-                })
-                .await?;
-        }
-        Ok(is_paused)
-    }
-
     /// Reconciles a read replica's version and settings with its record. Returns true if that ends this supervision pass.
     async fn maintain_replica(
         &mut self,
         assignment: &Assignment,
         server: &Arc<RunningMysql>,
-        is_paused: bool,
     ) -> Result<bool, StepError> {
         if self.open_replica(assignment).await?
             || self.keep_version(assignment).await?
@@ -209,9 +186,6 @@ impl Member {
             return Ok(true);
         }
         self.keep_audit(assignment, server).await?;
-        if !is_paused {
-            keep_configuration(server).await?;
-        }
         Ok(false)
     }
 
@@ -281,12 +255,13 @@ impl Member {
         Ok(takeover)
     }
 
-    /// Points the server at its source's current address. Returns true while that change is in progress.
+    /// Points the server at its source's current address, with its current delay. Returns true while that change is in progress.
     async fn keep_source(
         &mut self,
         assignment: &Assignment,
         server: &RunningMysql,
         upstream: &UpstreamFacts,
+        is_paused: bool,
     ) -> Result<bool, StepError> {
         let own = &self.host.config.node;
         let standby = assignment.instance().topology.standby();
@@ -296,19 +271,26 @@ impl Member {
                 .copy_name(node)
                 .filter(|_| node == own)
         });
-        let source = match copy {
+        let mut source = match copy {
             Some(copy) => Source::of_standby(upstream.address, &copy),
             None => Source::new(upstream.address),
         };
+        source.delay_s = self.keep_delay(assignment, server).await?;
         let Some(engine) = self.engine.as_mut() else {
             return Ok(true);
         };
-        if engine.follows.as_ref() == Some(&source) {
+        if is_paused && engine.follows.is_none() {
+            // Without a source, its user could not resume it.
+            set_source(server, &source).await?;
+            engine.follows = Some(source.clone());
+        }
+        if is_paused || engine.follows.as_ref() == Some(&source) {
             return Ok(false);
         }
         // Forget the source first, so that the replication stops below are not mistaken for a user's pause.
         engine.follows = None;
-        if apply_received(server).await? {
+        // A delayed replica's relay log is not due yet.
+        if source.delay_s > 0 || apply_received(server).await? {
             if assignment.instance().topology.is_promotable(own)
                 && cannot_apply(follow_state(server).await?)
             {
@@ -359,8 +341,22 @@ impl Member {
     ) -> Result<(), StepError> {
         let was_standby =
             MemberMarker::read(&self.paths)?.is_some_and(|m| m.role == MemberRole::Standby);
-        apply_rest(server, APPLY_TIMEOUT).await?;
-        if was_standby && cannot_apply(follow_state(server).await?) {
+        // A paused replica goes on from where it is: its relay log may have the mistake that the pause was to keep out.
+        let is_replica = assignment.instance().has_only_followed();
+        let is_paused = is_replica
+            && self
+                .keep_pause(assignment, follow_state(server).await?)
+                .await?;
+        if !is_paused {
+            if let Some(engine) = self.engine.as_mut() {
+                engine.follows = None;
+            }
+            apply_rest(server, APPLY_TIMEOUT).await?;
+        }
+        if is_replica {
+            forget_delay(server).await?;
+        }
+        if was_standby && !is_paused && cannot_apply(follow_state(server).await?) {
             // This standby lacks commits that were acknowledged to clients.
             let why = "it cannot apply what it has received: see its log";
             if assignment

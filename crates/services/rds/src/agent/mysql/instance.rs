@@ -10,8 +10,8 @@ use quorate_engines::EngineError;
 use quorate_mysql::{
     Bootstrap, MysqlConfig, MysqlHost, MysqlPaths, MysqlRole, MysqlServer, Pair, PasswordHash,
     REPLICATION_USER, RunningMysql, admin_password, bootstrap, install_in_place,
-    keep_configuration, keep_external_source, keep_logs, keep_own_accounts, logged_caveats,
-    note_disabled_events, purge_logs_beyond, server_id, set_audit,
+    keep_external_source, keep_logs, keep_own_accounts, logged_caveats, note_disabled_events,
+    purge_logs_beyond, server_id, set_audit,
 };
 use quorate_region::EngineIssuer;
 
@@ -168,8 +168,7 @@ impl Member {
             return Ok(Progress::Done);
         }
         self.keep_audit(assignment, server).await?;
-        keep_configuration(server).await?;
-        keep_logs(server, self.archived_until()?).await?;
+        keep_logs(server, self.log_needed_from(assignment)?).await?;
         keep_external_source(server, &self.resource_id).await?;
         let has_copies = !assignment.replicas.is_empty()
             || assignment.instance().topology.followers().next().is_some();

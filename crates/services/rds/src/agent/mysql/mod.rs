@@ -1,6 +1,7 @@
 //! MySQL or MariaDB as the engine of a DB instance.
 
 mod aside;
+mod delay;
 mod engine;
 mod follower;
 mod installs;

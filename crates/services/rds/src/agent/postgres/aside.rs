@@ -30,7 +30,7 @@ impl Member {
         let mut config = self.configuration(assignment.instance(), &wanted, listen, None, None);
         config.tls = place.server_tls();
         let server = PostgresServer::new(host, place.clone(), limits(assignment.instance()));
-        Ok((server, config, control))
+        Ok((server.for_rehearsal(), config, control))
     }
 
     /// The configuration of the upgrade's target server, while clients cannot reach it.

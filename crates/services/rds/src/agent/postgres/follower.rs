@@ -74,6 +74,8 @@ impl Member {
             .role_of(&self.host.config.node)
             == Some(Role::Primary);
         if is_replica {
+            self.note_pause(assignment, lag.is_some_and(|lag| lag.paused))
+                .await?;
             if self.keep_replica(assignment, server).await? {
                 return Ok(Progress::Done);
             }
@@ -88,8 +90,8 @@ impl Member {
                 return Ok(Progress::Done);
             }
         }
-        // Count delayed replay as streaming: PostgreSQL requests a new WAL stream only after it has replayed the WAL that it has.
-        let is_held_back = lag.is_some_and(|lag| lag.wait.is_some());
+        // Count delayed or paused replay as streaming: PostgreSQL requests a new WAL stream only after it has replayed the WAL that it has.
+        let is_held_back = lag.is_some_and(|lag| lag.wait.is_some() || lag.paused);
         self.watch_stream(assignment, facts, streaming || is_held_back)
             .await
     }
@@ -113,7 +115,7 @@ impl Member {
 
     /// Whether replay is blocked because the primary has a higher limit, such as `max_connections`. A restart raises the limit to
     /// match.
-    async fn is_outgrown(
+    pub(super) async fn is_outgrown(
         &self,
         assignment: &Assignment,
         server: &RunningPostgres,
@@ -317,6 +319,9 @@ impl Member {
         facts: &MemberFacts,
         server: &RunningPostgres,
     ) -> Result<(), StepError> {
+        if self.end_replay_at_pause(assignment, server).await? {
+            return Ok(());
+        }
         let (unreplayable, lost) = tokio::join!(
             self.unreplayable(assignment, server),
             self.first_lost_file(assignment, ExtentCheck::Lengths)

@@ -104,7 +104,7 @@ impl Member {
             master_user: settings.master_username.clone(),
             master_verifier: settings.master_verifier.expose().to_owned(),
             database: settings.db_name.clone(),
-            in_each_database: "",
+            in_each_database: quorate_postgres::REPLAY_PRIVILEGES,
         };
         Ok(bootstrap(server, &want).await?)
     }

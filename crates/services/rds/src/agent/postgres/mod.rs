@@ -2,6 +2,7 @@
 
 mod aside;
 mod checkpoints;
+mod delay;
 mod engine;
 mod follower;
 mod fresh;

@@ -8,7 +8,7 @@ use crate::api::filter::Filters;
 use crate::api::{Context, Reply};
 use crate::offerings::{
     ApiEngine, is_major_upgrade, is_minor_upgrade, lacks_modules, major_of, matches_version,
-    requested_major, version_key,
+    requested_major, split_family, version_key,
 };
 
 /// `DescribeDBEngineVersions`.
@@ -27,9 +27,15 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     )?;
     let default_only = params.flag("DefaultOnly")?;
     let engines = Engines::read(context).await?;
+    let families = params.text("DBParameterGroupFamily").into_iter();
+    let family = families
+        .chain(filters.values("db-parameter-group-family"))
+        .find_map(split_family);
     let of_engine = |engine| {
+        // A stand-in serves a family as it serves that family's major version.
+        let major = family.filter(|it| it.0 == engine).map(|it| it.1);
         engines
-            .offered(engine, params.text("EngineVersion"))
+            .offered(engine, params.text("EngineVersion").or(major))
             .map(move |version| (engine, version))
     };
     let mut listed: Vec<(ApiEngine, &str)> =

@@ -23,7 +23,7 @@ use crate::clusters::model::{
     PendingClusterChanges,
 };
 use crate::model::Access;
-use crate::model::{Desired, KeyLock, Status, Tag};
+use crate::model::{Desired, KeyLock, PasswordVerifier, Status, Tag};
 
 /// A placeholder for the fingerprint of a restored cluster's master password, until its writer applies the password in the record.
 /// The restored password may differ, if the source was changing it at the time.
@@ -88,6 +88,10 @@ pub struct Cluster {
     pub instance_snapshot: Option<String>,
     /// Fingerprint of the master verifier that the engine was last given (`PasswordVerifier::fingerprint`).
     pub credentials_applied: Option<String>,
+    /// Fingerprint of a master verifier that was copied from a source's record, and that nobody has asked this cluster for. The
+    /// engine keeps the password in its data, which SQL may have changed since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inherited_password: Option<String>,
     /// When the writer last logged a nondeterministic statement. Readers that started earlier must switch to a newer snapshot of
     /// the volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -286,6 +290,19 @@ impl Cluster {
     #[must_use]
     pub fn holds_files_of_source(&self) -> bool {
         self.credentials_applied.as_deref() == Some(CREDENTIALS_OF_SOURCE)
+    }
+
+    /// Records the master password of the source whose data this cluster has.
+    pub fn inherit_password(&mut self, verifier: PasswordVerifier) {
+        self.inherited_password = Some(verifier.fingerprint());
+        self.settings.master_verifier = verifier;
+    }
+
+    /// Records a master password that the engine is to be given, even if it was given the same before.
+    pub fn ask_password(&mut self, verifier: PasswordVerifier) {
+        verifier.mark_unapplied(&mut self.credentials_applied);
+        self.inherited_password = None;
+        self.settings.master_verifier = verifier;
     }
 
     /// The cluster's `status_detail`, if it is about the DB instance `member`, without that instance's name.

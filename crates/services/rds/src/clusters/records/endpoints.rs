@@ -83,6 +83,8 @@ pub(super) struct Route<'c> {
     at: EndpointAddress,
     epoch: Epoch,
     pub(super) members: Vec<&'c String>,
+    /// The members that get no connections, and keep those from when they did.
+    former: Vec<&'c String>,
 }
 
 /// Every endpoint of a cluster with the members that it should route to, by endpoint id.
@@ -92,6 +94,7 @@ pub(super) fn routes<'c>(id: &str, cluster: &'c Cluster) -> BTreeMap<String, Rou
         at,
         epoch: if writes { cluster.epoch } else { Epoch::FIRST },
         members,
+        former: Vec::new(),
     };
     let writer = Vec::from_iter(
         cluster
@@ -135,17 +138,17 @@ pub(super) fn routes<'c>(id: &str, cluster: &'c Cluster) -> BTreeMap<String, Rou
         );
     }
     for (id, custom) in &cluster.endpoints.custom {
-        let leads_to = |name: &&String| {
-            custom.members.contains(name)
-                && (custom.kind == CustomEndpointKind::Any || !cluster.is_writer(name))
-        };
+        let (members, former) = cluster
+            .members
+            .keys()
+            .filter(|name| custom.kind == CustomEndpointKind::Any || !cluster.is_writer(name))
+            .partition(|name| custom.members.contains(name));
         routes.insert(
             custom_endpoint_id(id),
-            route(
-                custom.at,
-                false,
-                cluster.members.keys().filter(leads_to).collect(),
-            ),
+            Route {
+                former,
+                ..route(custom.at, false, members)
+            },
         );
     }
     routes
@@ -154,7 +157,12 @@ pub(super) fn routes<'c>(id: &str, cluster: &'c Cluster) -> BTreeMap<String, Rou
 /// Every endpoint of a cluster, by its id. `id` is the DB cluster identifier.
 #[must_use]
 pub fn endpoints(id: &str, cluster: &Cluster) -> BTreeMap<String, Endpoint> {
-    let endpoint = |Route { at, epoch, members }| {
+    let endpoint = |Route {
+                        at,
+                        epoch,
+                        members,
+                        former,
+                    }| {
         let [targets, mut draining] = [false, true].map(|is_paused| {
             let chosen = members
                 .iter()
@@ -165,6 +173,7 @@ pub fn endpoints(id: &str, cluster: &Cluster) -> BTreeMap<String, Endpoint> {
             .iter()
             .filter(|name| target(cluster, name).is_some());
         draining.extend(serving.filter_map(|name| cluster.members[*name].draining));
+        draining.extend(former.iter().filter_map(|name| target(cluster, name)));
         // Connections that bypass the gateway's relay can only be cut all at once, so allow none while a server is draining.
         let direct = draining.is_empty();
         Endpoint {

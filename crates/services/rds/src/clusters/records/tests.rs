@@ -93,6 +93,12 @@ fn custom_endpoints_lead_to_the_members_of_their_kind() {
         [address(1), address(2)]
     );
     assert_eq!(targets(&cluster, "rds-cluster-custom:reader"), [address(2)]);
+    let drains = |id: &str| super::endpoints("c", &cluster)[id].draining.clone();
+    assert_eq!(
+        drains("rds-cluster-custom:reader"),
+        [address(3)],
+        "it may have had sessions"
+    );
     assert_eq!(
         targets(&cluster, "rds-cluster-custom:rest"),
         [address(1), address(2)]

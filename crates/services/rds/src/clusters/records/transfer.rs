@@ -82,6 +82,9 @@ pub fn restored(cluster: &Cluster, run: RunOf) -> Option<Cluster> {
         restore: None,
         created: restore.holds_files,
         credentials_applied: credentials,
+        // A managed password must be that of its secret, which the backup may be older than.
+        inherited_password: (cluster.settings.master_secret.is_none())
+            .then(|| cluster.settings.master_verifier.fingerprint()),
         ..cluster.clone()
     })
 }

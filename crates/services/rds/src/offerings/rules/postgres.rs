@@ -30,7 +30,7 @@ const TABLE: Table = &[
         "default_tablespace", "default_text_search_config", "lc_monetary", "lc_numeric", "lc_time", "log_connections",
         "log_line_prefix", "log_timezone", "restrict_nonsystem_relation_kind", "search_path", "session_preload_libraries",
         "shared_preload_libraries", "temp_tablespaces", "timezone", "timezone_abbreviations", "cron.database_name",
-        "pg_partman_bgw.dbname", "pg_partman_bgw.role", "pgaudit.role",
+        "pg_partman_bgw.dbname", "pg_partman_bgw.role", "pgaudit.role", "recovery_min_apply_delay",
     ]),
     (Words(&["TLSv1.2", "TLSv1.3"], false), &["ssl_min_protocol_version"]),
     (Words(&["decoderbufs", "pglogical_output", "pgoutput", "test_decoding", "wal2json"], true), &["output_plugin_libraries"]),

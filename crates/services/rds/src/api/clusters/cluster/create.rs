@@ -115,6 +115,7 @@ pub(crate) fn intent(
         opened: None,
         upgrades: ClusterUpgrades::default(),
         credentials_applied: None,
+        inherited_password: None,
         unrepeatable_at: None,
         instance_snapshot: None,
         key_lock: None,

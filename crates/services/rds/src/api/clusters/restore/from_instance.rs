@@ -32,6 +32,7 @@ pub(super) async fn restore(context: &Context<'_>, id: &str, tags: Vec<Tag>, arn
         upgrades,
         instance_snapshot: Some(stored.id.clone()),
         credentials_applied: Some(CREDENTIALS_OF_SOURCE.to_owned()),
+        inherited_password: Some(settings.master_verifier.fingerprint()),
         ..intent(context, settings, tags)?
     };
     insert(context, id, &cluster, || async {
@@ -69,6 +70,7 @@ pub(super) async fn create_replica(
     let seed_id = format!("seed:{}", cluster.resource_id);
     cluster.instance_snapshot = Some(seed_id.clone());
     cluster.credentials_applied = Some(CREDENTIALS_OF_SOURCE.to_owned());
+    cluster.inherit_password(source.settings.master_verifier.clone());
     cluster.replicates = Some(ReplicationSource {
         id: arn.to_owned(),
         resource_id: source.resource_id.clone(),

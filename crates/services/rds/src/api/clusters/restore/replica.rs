@@ -169,15 +169,15 @@ fn promoted(
             stored.id
         )));
     };
-    if let Some(password) = passwords.get(&replicates.resource_id) {
-        // Give the promoted cluster its source's current master password, which may have changed since the replica was created.
-        cluster.settings.master_verifier = password.clone();
-    }
+    let password = passwords.get(&replicates.resource_id);
     if cluster.writer.is_some() {
         replicates.promoted = true;
         cluster.status = ClusterStatus::Promoting;
     } else {
         cluster.replicates = None;
+    }
+    if let Some(password) = password {
+        cluster.inherit_password(password.clone());
     }
     Ok(cluster)
 }
