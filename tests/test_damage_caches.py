@@ -133,7 +133,9 @@ def test_a_finding_ends_when_the_files_are_written_anew(region, caches):
     flip(file, content(file).index(b"full"))
     scrub = region.run("scrub", "mended", check=False)
     assert scrub.returncode != 0 and "dump.rdb" in scrub.stdout, scrub
-    until(lambda: {row["health"] for row in copies(region, "mended")} == {"running", "in sync"}, 60, "no copy is damaged")
+    until(
+        lambda: {row["health"] for row in copies(region, "mended")} == {"running", "in sync"}, 60, "no copy is damaged"
+    )
 
 
 def test_a_lost_marker_costs_no_keys(region, caches):
