@@ -100,6 +100,8 @@ def test_a_lost_primary_returns_fenced_keeps_its_last_writes_and_joins_again(bot
         each_zone(us, "kill")
         world.fail_over(eu)
         assert "has every commit up to 20" in world.event(eu, "completed")
+        # The gateway follows the catalog a moment after the API.
+        world.writer_endpoint(eu, us).serves()
         world.writer_endpoint(eu, us).ask("insert into t values (100)")
         each_zone(us, "start")
     message = world.event(us, "the global failover lost")
