@@ -139,6 +139,19 @@ def test_a_follower_reconnects_while_its_earlier_connection_is_silent(region, or
             assert b"binlog." in request_log(connections.enter_context(pymysql.connect(**parameters)))
 
 
+@mariadb_only
+def test_a_standby_whose_threads_end_without_an_error_follows_again(region, orders):
+    faults.wait_in_sync(region, NAME)
+    host, port = faults.member(region, NAME, "standby")["address"].rsplit(":", 1)
+    standby = {"host": host, "port": int(port), "ssl_verify_identity": False}
+    threads = "select id from information_schema.processlist where command = 'Slave_IO'"
+    ((receiver,),) = orders.ask(threads, **standby)
+    orders.ask("call mysql.rds_kill(%s)", receiver, **standby)
+    until(lambda: orders.ask(threads, **standby) not in ([], [(receiver,)]), 40, "it receives again")
+    orders.ask("create table resumed (id int primary key)")
+    faults.wait_in_sync(region, NAME)
+
+
 def test_a_replica_outside_does_not_answer_for_the_standby(region, engine, orders):
     _, standby = faults.wait_in_sync(region, NAME)
     with replica_outside(engine, orders, "%") as outside:

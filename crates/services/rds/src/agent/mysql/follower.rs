@@ -213,19 +213,27 @@ impl Member {
     ) -> Result<Progress, StepError> {
         let streaming = state.is_some_and(|state| state.streaming);
         let trouble = state.and_then(|state| state.trouble);
-        if matches!(trouble, Some(FollowerError::Receiving(code)) if code != NOT_THERE) {
-            let (_, silent_for) =
-                self.stream
-                    .poll(streaming, facts.upstream.is_some(), Instant::now());
-            if silent_for >= STREAM_TIMEOUT {
-                resume_receiving(server).await?;
-                self.stream.started();
-            }
-        }
         let is_hopeless = matches!(
             trouble,
             Some(FollowerError::Applying(_) | FollowerError::Receiving(NOT_THERE))
         );
+        let has_upstream = facts.upstream.is_some();
+        if !is_hopeless
+            && !streaming
+            && self.stream.poll(false, has_upstream, Instant::now()).1 >= STREAM_TIMEOUT
+        {
+            tracing::warn!(instance = %assignment.id(), ?state, "a follower has no stream, and connects again");
+            match self
+                .engine
+                .as_mut()
+                .filter(|_| trouble.is_none() && !facts.is_replica)
+            {
+                // A thread of a standby has ended without an error. On a replica, a user may have stopped it.
+                Some(engine) => engine.follows = None,
+                None => resume_receiving(server).await?,
+            }
+            self.stream.started();
+        }
         self.watch_mysql_stream(assignment, facts, streaming, is_hopeless)
             .await
     }
