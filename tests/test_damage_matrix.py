@@ -31,6 +31,7 @@ ROUNDS = {
         "mariadb follower data/relay.N short cold",
         "cache leader data/appendonlydir/appendonly.aof.N.incr.aof unreadable cold",
     ),
+    "metadata": ("follower", "mariadb follower data/master.info unreadable cold"),
     "followers": (
         None,
         "postgres follower data/base/N/N unreadable cold",

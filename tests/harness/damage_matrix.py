@@ -20,12 +20,13 @@ from .damage import HARMS, content, kinds_below, telling_offset
 from .damage_subjects import SUBJECTS, Subject
 from .host_region import HOSTS, three_hosts
 from .page import NODES
-from .poll import holds, until
+from .poll import Late, holds, until
 
 BATCH = 20
 # A cache without durability waits a minute for its primary.
 MENDED_S = 120
 RECORDED_S = 2
+NO_QUORUM_S = 20
 RESTARTS = threading.Lock()
 SETTINGS = "lease_ms = 3000\nmargin_ms = 250\nstandby_loss_ms = 8000\n"
 
@@ -189,7 +190,7 @@ class Matrix:
             last = late and NODES[trials[0].subject.node_of(late).rpartition("-")[0]]
             self.cut_power()
             take("cold", Trial.strike)
-            self.boot(last)
+            self.boot(last, any(it.case.subject == "catalog" and it.case.when == "cold" for it in trials))
             take(None, Trial.judge)
             take(None, Trial.judge_restore)
         return trials
@@ -204,15 +205,23 @@ class Matrix:
         for host in HOSTS:
             self.region.hosts.cut_power(host)
 
-    def boot(self, last):
+    def boot(self, last, is_catalog_struck):
         for host in self.dice.sample(HOSTS, len(HOSTS)):
             if host != last:
                 self.region.start(host)
                 self.region.wait_listening(host)
-        if last:
-            until(lambda: len(self.region.alive()) == 2, 60, f"{last} is missed", quiet=(AssertionError,))
+        if not last:
+            return
+        try:
+            within = NO_QUORUM_S if is_catalog_struck else 60
+            until(lambda: len(self.region.alive()) == 2, within, f"{last} is missed", quiet=(AssertionError,))
+        except Late:
+            # With one copy of the catalog set aside, the third has no quorum before the late host is back.
+            if not is_catalog_struck:
+                raise
+        else:
             until(self.has_failed_over, 60, "no primary is left there", quiet=(AssertionError,))
-            self.region.start(last)
+        self.region.start(last)
 
     def has_failed_over(self):
         alive = self.region.alive()

@@ -111,6 +111,15 @@ impl FollowerError {
     }
 }
 
+/// Whether [`follow`] has failed because the server cannot read or open its replication metadata or its relay log.
+#[must_use]
+pub fn has_damaged_replication_files(error: &EngineError) -> bool {
+    matches!(
+        error.mysql_code(),
+        Some(2 | 29 | 1201 | 1371 | 1380 | 1871 | 1872)
+    )
+}
+
 /// Starts replicating from `source` at the server's current position. It discards what is left of an earlier relay log.
 ///
 /// # Errors

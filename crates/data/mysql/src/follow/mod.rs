@@ -8,7 +8,7 @@ mod mysql;
 pub(crate) use cascades::pass_cascade;
 pub use follower::{
     FollowState, FollowerError, Source, apply_received, apply_rest, follow, follow_state,
-    keep_applying, resume_receiving, set_source, stand_alone,
+    has_damaged_replication_files, keep_applying, resume_receiving, set_source, stand_alone,
 };
 pub(crate) use follower::{last_received, set_delay, text};
 pub(crate) use mariadb::sequence;

@@ -8,8 +8,9 @@ use quorate_control::Progress;
 use quorate_engines::{EngineError, MemberMarker, MemberRole, StopMode};
 use quorate_mysql::{
     FollowState, FollowerError, RunningMysql, Source, UNREPEATABLE, apply_received, apply_rest,
-    differs_from_source, follow, follow_state, forget_delay, keep_applying, keep_last_log,
-    keep_logs, keep_own_accounts, resume_receiving, set_source, stand_alone, undo_unanswered,
+    differs_from_source, follow, follow_state, forget_delay, has_damaged_replication_files,
+    keep_applying, keep_last_log, keep_logs, keep_own_accounts, resume_receiving, set_source,
+    stand_alone, undo_unanswered,
 };
 
 use crate::agent::assignment::Assignment;
@@ -115,10 +116,9 @@ impl Member {
                 .or(wait.map(|wait| wait.to_string())),
             data: self.data_report(),
         });
-        if let Some(upstream) = &facts.upstream
-            && self
-                .keep_source(assignment, server, upstream, is_paused)
-                .await?
+        if self
+            .keep_source(assignment, facts, server, is_paused)
+            .await?
         {
             return Ok(Progress::Done);
         }
@@ -267,10 +267,13 @@ impl Member {
     async fn keep_source(
         &mut self,
         assignment: &Assignment,
+        facts: &MemberFacts,
         server: &RunningMysql,
-        upstream: &UpstreamFacts,
         is_paused: bool,
     ) -> Result<bool, StepError> {
+        let Some(upstream) = &facts.upstream else {
+            return Ok(false);
+        };
         let own = &self.host.config.node;
         let standby = assignment.instance().topology.standby();
         let copy = standby.and_then(|(node, _)| {
@@ -306,8 +309,14 @@ impl Member {
                 // on it.
                 return Ok(false);
             }
-            follow(server, &source).await?;
-            engine.follows = Some(source);
+            match follow(server, &source).await {
+                Ok(()) => engine.follows = Some(source),
+                Err(error) if has_damaged_replication_files(&error) => {
+                    let why = "its replication files cannot be read";
+                    self.give_up_copy(assignment, facts.is_replica, why).await?;
+                }
+                Err(error) => return Err(error.into()),
+            }
         }
         self.stream.started();
         Ok(true)
