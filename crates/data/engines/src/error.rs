@@ -87,6 +87,12 @@ pub enum EngineError {
         /// Why the folder is unusable.
         why: String,
     },
+    /// A converted copy lacks something of the data that it was made from.
+    #[error("the converted copy differs in: {what}")]
+    Differs {
+        /// The first objects that it lacks, or tables whose rows differ.
+        what: String,
+    },
     /// Another program listens on the engine's address.
     #[error("{address} is in use by another program: free the port or choose another")]
     PortInUse {

@@ -5,6 +5,7 @@
 //! Must not know an SQL driver, who should lead, what the catalog says, or what an instance means to its owner.
 
 mod account;
+mod census;
 mod cgroup;
 mod checksums;
 mod clock;
@@ -44,6 +45,7 @@ mod wal_position;
 pub mod zone_names;
 
 pub use account::{DEFAULT_ACCOUNT, EngineAccount, make_open_dir};
+pub use census::Census;
 pub use cgroup::{Limits, Unlimited, enable_limits};
 pub use checksums::{Checksums, Comparison, Part, Rotation};
 pub use clock::Deadline;

@@ -15,6 +15,7 @@ mod backup_tool;
 mod binlog;
 mod blockers;
 mod caveats;
+mod census;
 mod check;
 mod checksums;
 mod clone;

@@ -246,6 +246,10 @@ impl RunningMysql {
         }
     }
 
+    pub(crate) fn install(&self) -> &MysqlInstall {
+        &self.install
+    }
+
     /// Makes a server writable after its replication has been stopped.
     ///
     /// # Errors

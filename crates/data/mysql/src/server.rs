@@ -80,6 +80,13 @@ impl MysqlServer {
         }
     }
 
+    /// The same server with other programs.
+    pub(crate) fn with_install(&self, install: MysqlInstall) -> MysqlServer {
+        let mut server = self.clone();
+        server.host.install = install;
+        server
+    }
+
     /// The paths of the server's files.
     #[must_use]
     pub fn paths(&self) -> &MysqlPaths {

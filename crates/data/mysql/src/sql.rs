@@ -247,6 +247,6 @@ impl UpgradeTool for MysqlUpgradeTool {
     }
 
     async fn bring_over(&self) -> Result<(), EngineError> {
-        self.tool.bring_over(&admin_password()).await
+        self.tool.bring_over(&self.server, &admin_password()).await
     }
 }

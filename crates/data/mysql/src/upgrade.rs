@@ -4,9 +4,10 @@ use std::ffi::OsString;
 use std::fs;
 use std::time::Duration;
 
-use quorate_engines::{EngineError, blocking, durable};
+use quorate_engines::{Census, EngineError, blocking, durable};
 
 use crate::accounts::{convert_master_password, has_recorded_password};
+use crate::census::{confirm_census, take_census};
 use crate::config::MysqlConfig;
 use crate::flavour::Flavour;
 use crate::install::MysqlVersion;
@@ -88,13 +89,17 @@ impl MysqlUpgrade {
         ))
     }
 
-    /// Copies the data, on which no server runs, and upgrades the copy; durable when this returns. `admin_password` as in
-    /// [`MysqlServer::launch`].
+    /// Copies the data of the `earlier` server, which has ended, upgrades the copy and compares it; durable when this returns.
+    /// `admin_password` as in [`MysqlServer::launch`].
     ///
     /// # Errors
     /// [`EngineError::ExitedEarly`] with the server's message when the version does not take the data; [`EngineError::Tool`],
-    /// [`EngineError::NoSpace`], [`EngineError::Io`].
-    pub async fn bring_over(&self, admin_password: &str) -> Result<(), EngineError> {
+    /// [`EngineError::Differs`], [`EngineError::NoSpace`], [`EngineError::Io`].
+    pub async fn bring_over(
+        &self,
+        earlier: &RunningMysql,
+        admin_password: &str,
+    ) -> Result<(), EngineError> {
         let from = self.from.data();
         let to = self.later.paths().data();
         let doing = format!("copy {}", from.display());
@@ -103,6 +108,7 @@ impl MysqlUpgrade {
         self.later
             .account()
             .chown_tree(&self.later.paths().data())?;
+        let census = self.census_of_copy(earlier, admin_password).await?;
         let config = self.config.clone();
         let running = self.later.launch(config, admin_password).await?;
         running.wait_ready(START_MAX).await?;
@@ -114,11 +120,30 @@ impl MysqlUpgrade {
             run_beside(self.later.host(), self.later.paths(), MARIADB_TOOL, command).await?;
             fs::remove_file(&account).map_err(EngineError::io("remove the account of the tool"))?;
         }
+        confirm_census(&running, &census).await?;
         convert_master_password(&running, &self.master.0, &self.master.1).await?;
         running.process().stop(STOP_MAX).await?;
         // Sync the whole copy: the server has synced only the files that it changed.
         let data = self.later.paths().data();
         let synced = blocking(move || durable::sync_below(&data)).await;
         synced.map_err(EngineError::io("sync the copy"))
+    }
+
+    /// Reads the copy with the earlier version. On the data itself, clients could write after the census.
+    async fn census_of_copy(
+        &self,
+        earlier: &RunningMysql,
+        admin_password: &str,
+    ) -> Result<Census, EngineError> {
+        let config = MysqlConfig {
+            parameters: earlier.config().await.parameters,
+            ..self.config.clone()
+        };
+        let server = self.later.with_install(earlier.install().clone());
+        let running = server.launch(config, admin_password).await?;
+        running.wait_ready(START_MAX).await?;
+        let census = take_census(&running).await?;
+        running.process().stop(STOP_MAX).await?;
+        Ok(census)
     }
 }

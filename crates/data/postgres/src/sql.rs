@@ -230,6 +230,7 @@ impl UpgradeTool for PostgresUpgradeTool {
     }
 
     async fn bring_over(&self) -> Result<(), EngineError> {
-        self.tool.bring_over(self.server.config().await).await
+        let config = self.server.config().await;
+        self.tool.bring_over(config, self.later.clone()).await
     }
 }

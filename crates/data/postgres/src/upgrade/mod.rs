@@ -5,6 +5,7 @@
 //!
 //! Invariant: the earlier data stays as it is, and the earlier version can start on it again at any time.
 
+mod census;
 mod old_programs;
 mod reason;
 mod roles;

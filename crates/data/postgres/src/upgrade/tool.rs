@@ -9,6 +9,7 @@ use quorate_engines::guard::{GuardExit, GuardedCommand};
 use quorate_engines::logins::TokenLogins;
 use quorate_engines::{EngineError, Limits, LogTail, MemberPaths, NO_SPACE, StopMode, strays};
 
+use super::census::{confirm_census, take_census};
 use super::old_programs::OldPrograms;
 use super::reason;
 use crate::admin::Commits;
@@ -21,8 +22,8 @@ use crate::server::{PostgresHost, PostgresServer};
 use crate::tools::PostgresTools;
 use crate::{ADMIN_ROLE, locales};
 
-/// How long the new version's still empty server may take to start, and to stop.
-const EMPTY_WAIT: Duration = Duration::from_secs(60);
+/// How long a private server may take to start, and to stop.
+const PRIVATE_WAIT: Duration = Duration::from_secs(600);
 
 /// The major version upgrade of one PostgreSQL server's data.
 #[derive(Debug, Clone)]
@@ -70,9 +71,7 @@ impl PostgresUpgrade {
             .controldata()
             .await?;
         tools.with_segment_bytes(old.segment_bytes).initdb().await?;
-        let server = PostgresServer::new(self.new.clone(), self.place.clone(), Limits::default());
-        let server = server.for_rehearsal();
-        let running = server.start(config.clone(), None, EMPTY_WAIT).await?;
+        let running = start_privately(&self.new, &self.place, config.clone()).await?;
         let mut additions = String::from(self.built_in);
         if locales::are_used(&self.place.data()) {
             additions += &locales::collations();
@@ -83,7 +82,7 @@ impl PostgresUpgrade {
                 add_to_catalog(&running, database, &additions).await?;
             }
         }
-        running.stop(StopMode::Fast, EMPTY_WAIT).await?;
+        running.stop(StopMode::Fast, PRIVATE_WAIT).await?;
         // Keep users' preload libraries for the upgrade, since some cannot be loaded later. Of our own code, only
         // `module/upgrade.c` is needed.
         let modules = Modules {
@@ -107,23 +106,37 @@ impl PostgresUpgrade {
     }
 
     /// Upgrades the data with `pg_upgrade`; the result is durable on return. No server may run on the data. `config` is the old
-    /// server's configuration.
+    /// server's configuration, and `later` that of a private server of the new version. The result is compared with the data.
     ///
     /// # Errors
-    /// [`EngineError::Tool`], [`EngineError::NoSpace`].
-    pub async fn bring_over(&self, config: PostgresConfig) -> Result<(), EngineError> {
+    /// [`EngineError::Tool`], [`EngineError::Differs`], [`EngineError::NoSpace`].
+    pub async fn bring_over(
+        &self,
+        config: PostgresConfig,
+        later: PostgresConfig,
+    ) -> Result<(), EngineError> {
         let mut config = PostgresConfig {
+            listen: later.listen,
             upstream: None,
             synchronous_standby: None,
             token_logins: TokenLogins::Off,
             ..config
         };
+        let old = start_privately(&self.old, &self.paths, config.clone()).await?;
+        let census = take_census(&old).await;
+        // Also after a failure: a crash would empty the unlogged tables.
+        old.stop(StopMode::Fast, PRIVATE_WAIT).await?;
+        let census = census?;
         // The old server preloads nothing: it serves only `pg_upgrade`, and runs among the new version's libraries.
         config.parameters.remove(PRELOAD);
         let account = &self.old.account;
         self.paths.clear(account).await?;
         config.write(&self.paths, account, &Modules::default(), Some(false))?;
-        self.run(&self.paths, |old| self.pg_upgrade(old, &[])).await
+        self.run(&self.paths, |old| self.pg_upgrade(old, &[]))
+            .await?;
+        let new = start_privately(&self.new, &self.place, later).await?;
+        confirm_census(&new, &census).await?;
+        new.stop(StopMode::Fast, PRIVATE_WAIT).await.map(drop)
     }
 
     fn pg_upgrade(&self, old_bin: &Path, options: &[&str]) -> Vec<OsString> {
@@ -274,4 +287,16 @@ async fn add_to_catalog(
         run(&admin, "close a template", &allow(false)).await?;
     }
     Ok(())
+}
+
+async fn start_privately(
+    host: &PostgresHost,
+    paths: &MemberPaths,
+    config: PostgresConfig,
+) -> Result<RunningPostgres, EngineError> {
+    let server = PostgresServer::new(host.clone(), paths.clone(), Limits::default());
+    server
+        .for_rehearsal()
+        .start(config, None, PRIVATE_WAIT)
+        .await
 }
