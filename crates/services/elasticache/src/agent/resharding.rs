@@ -29,16 +29,23 @@ const KEYS_MAX: u16 = 16;
 /// timeout.
 const POLL_AGE_MAX: Duration = Duration::from_millis(700);
 
-/// The most slots in one resharding step on Valkey. It waits for its replicas at each command, so many commands would not be
+/// The most slots in one batch on Valkey. It waits for its replicas at each command, so many commands would not be
 /// answered in time. Version 9.1 also stalls when it reads a pipeline of them in two pieces, so they must fit into one packet.
 const VALKEY_SLOTS_MAX: usize = 12;
+/// No further batch begins after this: the agent must see a failover, and report.
+const STEP_MAX: Duration = Duration::from_millis(500);
 
-/// The subset of these slots that one resharding step handles.
-fn of_one_step<'s>(cache: &Cache, slots: &'s [u16]) -> &'s [u16] {
-    match cache.settings.engine {
-        model::Engine::Valkey => &slots[..slots.len().min(VALKEY_SLOTS_MAX)],
-        _ => slots,
-    }
+/// The batches of these slots that one resharding step handles.
+fn batches<'s>(cache: &Cache, slots: &'s [u16]) -> impl Iterator<Item = &'s [u16]> + use<'s> {
+    let size = match cache.settings.engine {
+        model::Engine::Valkey => VALKEY_SLOTS_MAX,
+        _ => slots.len().max(1),
+    };
+    let began = Instant::now();
+    let batches = slots.chunks(size).enumerate();
+    batches
+        .take_while(move |(number, _)| *number == 0 || began.elapsed() < STEP_MAX)
+        .map(|(_, batch)| batch)
 }
 
 /// The destination engine of a slot migration.
@@ -66,7 +73,6 @@ impl Member {
         to: &ClusterNodeId,
         address: SocketAddr,
     ) -> Result<(), StepError> {
-        let slots = of_one_step(&cache.record, slots);
         let kept = self.cluster.target.take().filter(|t| t.address == address);
         let target = match kept {
             Some(target) => target,
@@ -99,18 +105,6 @@ impl Member {
         }
         // As at AWS, a new shard gets the Redis functions of an old one. Clients call them there from its first key on.
         step.from.share_functions(&target.client).await?;
-        // If the destination already owns a slot, the source has none of its keys left. An earlier migration was interrupted before
-        // its last step, so only finish that.
-        let (given, ours): (Vec<u16>, Vec<u16>) =
-            slots.iter().partition(|slot| there.has_slot(**slot));
-        step.from.set_slots(&given, SlotOrder::Node(to)).await?;
-        // Tell the destination who owns the slots for which it knows no owner; it accepts no keys for those. That happens to a slot
-        // that it is importing, when the source primary becomes a replica.
-        let is_orphan = |slot: &u16| !seen_there.iter().any(|node| node.has_slot(*slot));
-        let orphans: Vec<u16> = ours.iter().copied().filter(is_orphan).collect();
-        let here = SlotOrder::Node(&own.id);
-        target.client.set_slots(&orphans, here).await?;
-        let (empty, keyed) = step.inspect(&ours).await?;
         let own_shard = cache.record.topology.shards.get(&self.id.shard);
         let leaves = own_shard.is_some_and(|it| it.slots_wanted == Some(Vec::new()));
         // More shards have more space, and a cache that evicts by design must be able to grow. A serverless one's limit follows its data.
@@ -119,14 +113,18 @@ impl Member {
         } else {
             Space::default()
         };
-        // Slots with keys go first: one that was half migrated when its primary died is unavailable until it is done.
-        for slot in keyed.into_iter().take(KEYED_SLOTS_MAX) {
-            if !space.admits(&step, slot).await? {
-                return self.keep_remaining_slots(cache, step.from, address).await;
+        for batch in batches(&cache.record, slots) {
+            let ours = step.settle(batch, there, &seen_there).await?;
+            let (empty, keyed) = step.inspect(&ours).await?;
+            // Slots with keys go first: one that was half migrated when its primary died is unavailable until it is done.
+            for slot in keyed.into_iter().take(KEYED_SLOTS_MAX) {
+                if !space.admits(&step, slot).await? {
+                    return self.keep_remaining_slots(cache, step.from, address).await;
+                }
+                step.carry_over(slot).await?;
             }
-            step.carry_over(slot).await?;
+            step.give_empty(&empty).await?;
         }
-        step.give_empty(&empty).await?;
         tracing::info!(cache = %cache.id, member = %self.id.folder(), first = slots.first(), count = slots.len(), %address, "slots moved");
         self.cluster.target = Some(target);
         Ok(())
@@ -177,7 +175,6 @@ impl Member {
             return Ok(());
         }
         let slots: Vec<u16> = slots_of(slots).into_iter().collect();
-        let slots = of_one_step(&cache.record, &slots);
         let shards = cache.record.topology.shards.iter();
         let mut from = None;
         for (_, shard) in shards.filter(|(number, _)| **number != self.id.shard) {
@@ -199,8 +196,11 @@ impl Member {
             return Ok(());
         };
         let client = redis.client();
-        client.set_slots(slots, SlotOrder::Importing(&from)).await?;
-        Ok(client.set_slots(slots, SlotOrder::Node(&own.id)).await?)
+        for batch in batches(&cache.record, &slots) {
+            client.set_slots(batch, SlotOrder::Importing(&from)).await?;
+            client.set_slots(batch, SlotOrder::Node(&own.id)).await?;
+        }
+        Ok(())
     }
 
     fn reach(&self, cache: &Cache, address: SocketAddr) -> Result<Target, StepError> {
@@ -230,6 +230,29 @@ impl Space {
 }
 
 impl Move<'_> {
+    /// Finishes what an interrupted migration has left of these slots. Returns those that are still to move.
+    async fn settle(
+        &self,
+        slots: &[u16],
+        there: &ClusterNode,
+        seen_there: &[ClusterNode],
+    ) -> Result<Vec<u16>, StepError> {
+        // If the destination already owns a slot, the source has none of its keys left. An earlier migration was interrupted before
+        // its last step, so only finish that.
+        let (given, ours): (Vec<u16>, Vec<u16>) =
+            slots.iter().partition(|slot| there.has_slot(**slot));
+        self.from
+            .set_slots(&given, SlotOrder::Node(self.to_id))
+            .await?;
+        // Tell the destination who owns the slots for which it knows no owner; it accepts no keys for those. That happens to a slot
+        // that it is importing, when the source primary becomes a replica.
+        let is_orphan = |slot: &u16| !seen_there.iter().any(|node| node.has_slot(*slot));
+        let orphans: Vec<u16> = ours.iter().copied().filter(is_orphan).collect();
+        let here = SlotOrder::Node(self.from_id);
+        self.to.client.set_slots(&orphans, here).await?;
+        Ok(ours)
+    }
+
     async fn space(&self, own: &ClusterNode, cache: &Cache) -> Result<Space, StepError> {
         let (ours, theirs) = (self.from.memory().await?, self.to.client.memory().await?);
         let slots = own
