@@ -90,6 +90,17 @@ def test_a_clusters_parameters_reach_every_member(clusters, cluster, reader):
         database.wait("show work_mem", "9999kB")
 
 
+def test_tls_is_optional_before_version_17_until_the_group_asks_for_it(clusters, cluster):
+    is_optional = int(cluster.one("show server_version_num")) < 170_000
+    pages = clusters.api.get_paginator("describe_db_cluster_parameters").paginate(DBClusterParameterGroupName=GROUP)
+    (shown,) = pages.search("Parameters[?ParameterName=='rds.force_ssl'].ParameterValue")
+    assert (shown, cluster.one("show rds.force_ssl")) == (("0", "off") if is_optional else ("1", "on"))
+    set_parameters(clusters, **{"rds.force_ssl": "1"})
+    cluster.wait("show rds.force_ssl", "on")
+    with pytest.raises(psycopg.OperationalError):
+        cluster.ask("select 1", sslmode="disable")
+
+
 def test_a_static_parameter_waits_for_a_restart_and_readers_go_on(clusters, cluster, reader):
     set_parameters(clusters, max_prepared_transactions="9")
     member = lambda: clusters.instance(clusters.writer(NAME))  # noqa: E731
@@ -192,3 +203,16 @@ def test_an_instance_starts_without_the_parameter_that_its_engine_refuses(cluste
     live_in("Europe/Rome")
     clusters.of_instance(instance).wait("show timezone", "Europe/Rome")
     until(lambda: status() == "in-sync", 20, "nothing waits for a reboot")
+
+
+def test_a_clone_with_the_default_group_has_a_transaction_that_was_just_prepared(clusters, cluster):
+    cluster.ask("begin; insert into kept values (900, 'open'); prepare transaction 'just now'")
+    clusters.api.restore_db_cluster_to_point_in_time(
+        DBClusterIdentifier="clone",
+        SourceDBClusterIdentifier=NAME,
+        RestoreType="copy-on-write",
+        UseLatestRestorableTime=True,
+    )
+    for database in (clusters.begin("clone"), cluster):
+        database.ask("commit prepared 'just now'")
+        assert database.one("select told from kept where n = 900") == "open"

@@ -66,6 +66,18 @@ def test_rows_go_in_at_the_writer_and_come_out_at_the_reader(clusters, pages):
         reader.ask("insert into seen values (2)")
 
 
+def test_only_the_master_user_kills_the_sessions_of_others(clusters, pages):
+    pages.ask("create user web identified by 'web-password'")
+    login = {"user": "web", "password": "web-password", "database": None}
+    with pages.connect(**login) as web, pages.connect() as master:
+        web_id, master_id = (session.execute("select connection_id()")[0][0] for session in (web, master))
+        with pytest.raises(pymysql.OperationalError, match="not owner"):
+            web.execute(f"kill {master_id}")
+        master.execute(f"kill {web_id}" if clusters.NAME == "mysql" else f"call mysql.rds_kill({web_id})")
+        with pytest.raises(pymysql.OperationalError):
+            web.execute("select 1")
+
+
 def refuses(database):
     """Whether a login is refused."""
     try:

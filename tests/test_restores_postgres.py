@@ -45,7 +45,7 @@ def test_higher_limits_and_a_prepared_transaction_come_up_in_a_smaller_class_and
     )
     source = Database(region, rds.create("grows", DBParameterGroupName="limits"))
     wait_restorable(rds, "grows")
-    limits = {"max_prepared_transactions": "5", "max_locks_per_transaction": "256"}
+    limits = {"max_prepared_transactions": "5", "max_locks_per_transaction": "256", "max_wal_senders": "50"}
     rds.api.modify_db_parameter_group(
         DBParameterGroupName="limits",
         Parameters=[
@@ -65,3 +65,6 @@ def test_higher_limits_and_a_prepared_transaction_come_up_in_a_smaller_class_and
         database.ask("commit prepared 'open'")
         assert database.one("select count(*) from orders") == 2
         assert database.one("show max_locks_per_transaction") == "64"
+    rds.wait_available("grows")
+    replica = Database(region, rds.replica("reads", "grows", DBParameterGroupName=f"default.{family}"))
+    replica.wait("select count(*) from orders", 1)

@@ -300,6 +300,11 @@ impl MysqlConfig {
                 // Make the `rds_limits` plugin permanent, or users could uninstall it.
                 owned.push(("rds_limits", String::from("FORCE_PLUS_PERMANENT")));
                 owned.push(("rds_limits_follows", on_off(follows).to_owned()));
+                owned.extend(
+                    self.aurora
+                        .as_ref()
+                        .map(|_| ("rds_limits_may_kill", String::from("ON"))),
+                );
             }
             owned.extend([
                 ("plugin_dir", plugins.folder.to_string_lossy().into_owned()),

@@ -14,7 +14,7 @@ use crate::checksums::{KEEP_ROWS, SESSION, column, first};
 use crate::external::{APPLIER_USER, PROGRESS, SOURCE};
 use crate::replay::parse_transactions;
 use crate::running::of_clients;
-use crate::writes::{LOCK_WAIT_TIMEOUT, UNLOGGED, WAIT};
+use crate::writes::{LOCK_WAIT_TIMEOUT, WAIT};
 use crate::{Flavour, REPLICATION_USER, RunningMysql, keep_external_source};
 
 const DOING: &str = "replicate between blue and green";
@@ -142,7 +142,7 @@ impl Cutover for RunningMysql {
             &format!("DELETE FROM {SOURCE}"),
             &format!("UPDATE {PROGRESS} SET turn = turn + 1, state = 'stopped', file = NULL, position = NULL, gtids = NULL, behind = NULL, in_doubt = NULL, errno = 0, error = NULL"),
             "COMMIT",
-            UNLOGGED,
+            // Logged, as the standby, the replicas and the snapshots that were made meanwhile have the account too.
             &format!("DROP USER IF EXISTS {APPLIER_USER}@localhost"),
         ]).await
     }

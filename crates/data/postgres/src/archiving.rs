@@ -1,9 +1,11 @@
 //! WAL archiving.
 //!
 //! A slot keeps the files that are not archived yet. Each archived range ends with a transaction of the administrator's: so a
-//! restore to an earlier point in time always finds a transaction that tells it where to stop.
+//! restore to an earlier point in time always finds a transaction that tells it where to stop. A read replica archives what it has
+//! replayed, without such a transaction.
 
 use std::fs;
+use std::io;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -24,6 +26,8 @@ pub(crate) const LOG_FOLDER: &str = "pg_wal";
 const FLUSH_MAX: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(20);
 const ENDED: &str = "SELECT pg_current_snapshot()::text";
+/// The same token, and then the replay position of a server in recovery.
+const REPLAYED: &str = "SELECT pg_current_snapshot()::text, CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()::text END";
 
 impl RunningPostgres {
     /// A token that changes whenever a transaction ends.
@@ -45,6 +49,10 @@ impl RunningPostgres {
         const FLUSHED: &str = "SELECT pg_current_wal_flush_lsn() >= $1::text::pg_lsn";
         let doing = "mark the log";
         let admin = self.admin().await?;
+        let rows = ask(&admin, doing, REPLAYED, &[]).await?;
+        if let Some(replayed) = get::<Option<String>>(&rows[0], 1)? {
+            return Ok((self.replayed_place(&replayed)?, get(&rows[0], 0)?));
+        }
         ask(&admin, doing, "SELECT pg_current_xact_id()::text", &[]).await?;
         // Read the token of ended transactions before the WAL position, so that the next poll notices a commit in between.
         let ended = get(&ask(&admin, doing, ENDED, &[]).await?[0], 0)?;
@@ -71,6 +79,19 @@ impl RunningPostgres {
             tokio::time::sleep(POLL_EVERY).await;
         }
         Ok((place, ended))
+    }
+
+    /// Adds the timeline to a replay position. No function tells that in recovery.
+    fn replayed_place(&self, position: &str) -> Result<WalPlace, EngineError> {
+        let folder = self.paths().data().join(LOG_FOLDER);
+        let newest = newest_timeline(&folder).map_err(EngineError::io("list the timelines"))?;
+        let ancestry = Ancestry::parse(&read_history(&folder, newest)?, newest);
+        let place = ancestry.zip(position.parse().ok());
+        let place = place.map(|(ancestry, position)| ancestry.place_of_end(position));
+        place.ok_or_else(|| EngineError::Unexpected {
+            doing: String::from("find the timeline"),
+            answer: position.to_owned(),
+        })
     }
 
     /// The WAL's byte ranges from `after` towards the flushed position `end`, about `bytes_max` in all.
@@ -161,4 +182,13 @@ pub(crate) fn read_history(folder: &Path, timeline: TimelineId) -> Result<String
     }
     let path = folder.join(history_file(timeline));
     fs::read_to_string(&path).map_err(EngineError::io(format!("read {}", path.display())))
+}
+
+/// The newest timeline that a WAL folder has the history of.
+pub(crate) fn newest_timeline(folder: &Path) -> io::Result<TimelineId> {
+    let names = fs::read_dir(folder)?
+        .flatten()
+        .filter_map(|entry| entry.file_name().into_string().ok());
+    let timeline = |name: String| u32::from_str_radix(name.strip_suffix(".history")?, 16).ok();
+    Ok(TimelineId(names.filter_map(timeline).max().unwrap_or(1)))
 }

@@ -23,7 +23,7 @@ use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE};
 
 /// The least number of walsenders and slots: fifteen replicas, a standby, copies under way, and a
 /// reserve.
-const REPLICATION_LINKS_MIN: u32 = 25;
+pub(crate) const REPLICATION_LINKS_MIN: u32 = 25;
 
 /// Quorate's default PostgreSQL settings, which the parameter group can override.
 const DEFAULTS: [(&str, &str); 12] = [

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engines::{EngineError, TimelineId, WalPosition};
+use quorate_engines::{EngineError, MemberPaths, TimelineId, WalPosition};
+
+use crate::config::REPLICATION_LINKS_MIN;
 
 /// The relevant fields of a data folder's control file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,9 +34,14 @@ pub struct ControlData {
 
 /// The PostgreSQL settings that must be at least as high on a standby as on its primary. Each has its name in the control file, its
 /// name in the configuration file, and its default.
-const FLOORS: [(&str, &str, u64); 4] = [
+const FLOORS: [(&str, &str, u64); 5] = [
     ("max_connections setting", "max_connections", 100),
     ("max_worker_processes setting", "max_worker_processes", 8),
+    (
+        "max_wal_senders setting",
+        "max_wal_senders",
+        REPLICATION_LINKS_MIN as u64,
+    ),
     ("max_prepared_xacts setting", "max_prepared_transactions", 0),
     (
         "max_locks_per_xact setting",
@@ -65,6 +72,18 @@ impl ControlData {
     #[must_use]
     pub fn shut_down(&self) -> bool {
         self.state == "shut down" || self.state == "shut down in recovery"
+    }
+
+    /// The minimum settings of a primary. It does not start if it finds more prepared transactions than it allows, in its files or in the WAL
+    /// that it replays, and a restored database has the default parameter group.
+    #[must_use]
+    pub fn floors_of_primary(&self, paths: &MemberPaths) -> BTreeMap<String, u64> {
+        let may_find_some = paths.may_have_prepared() || !self.shut_down();
+        let mut floors = self.floors.clone();
+        floors.retain(|name, floor| {
+            may_find_some && name == "max_prepared_transactions" && *floor > 0
+        });
+        floors
     }
 
     /// Parses the output of `pg_controldata`, in the C locale.
@@ -128,6 +147,7 @@ Latest checkpoint's TimeLineID:       2
 Minimum recovery ending location:     0/3000110
 max_connections setting:              112
 max_worker_processes setting:         8
+max_wal_senders setting:              25
 max_prepared_xacts setting:           0
 max_locks_per_xact setting:           64
 Bytes per WAL segment:                4194304

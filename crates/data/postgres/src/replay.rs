@@ -9,7 +9,7 @@ use quorate_base::UnixMillis;
 use quorate_engines::{Checksums, EngineError, StopMode, TimelineId, WalPosition};
 
 use crate::admin::Commits;
-use crate::archiving::{LOG_FOLDER, read_history};
+use crate::archiving::{LOG_FOLDER, newest_timeline, read_history};
 use crate::config::PostgresConfig;
 use crate::controldata::{ControlData, raise_to};
 use crate::running::RunningPostgres;
@@ -42,6 +42,7 @@ impl RunningPostgres {
 impl PostgresServer {
     /// Replays the WAL restored into a copy up to a point in time, or else to its end. The result has every transaction up to
     /// that time and no later one. `control` is the copy's. No server runs on it before or afterwards.
+    /// With `is_marked` a later transaction must follow, as in a primary's archived WAL. A read replica cannot add one.
     ///
     /// # Errors
     /// As [`PostgresServer::launch`] and [`RunningPostgres::promote`]; [`EngineError::ExitedEarly`] with the server's
@@ -51,9 +52,11 @@ impl PostgresServer {
         config: PostgresConfig,
         control: &ControlData,
         to: Option<UnixMillis>,
+        is_marked: bool,
     ) -> Result<(), EngineError> {
         let survey = self.read_log(control, move |wal, backup| wal.survey(backup, to));
-        self.recover(config, survey.await?, to).await
+        self.recover(config, survey.await?, to.filter(|_| is_marked))
+            .await
     }
 
     /// As [`PostgresServer::replay`], up to the snapshot at which checksums were taken. They are marked as uncertain if the log
@@ -166,14 +169,11 @@ fn timestamp(at: UnixMillis) -> String {
 /// Recreates missing timeline history files from the newest one, since a server probes them in sequence. Returns the newest
 /// timeline.
 fn write_ancestors(folder: &Path) -> io::Result<TimelineId> {
-    let names = fs::read_dir(folder)?
-        .flatten()
-        .filter_map(|entry| entry.file_name().into_string().ok());
-    let timeline = |name: String| u32::from_str_radix(name.strip_suffix(".history")?, 16).ok();
-    let Some(newest) = names.filter_map(timeline).max() else {
-        return Ok(TimelineId(1));
-    };
-    let history = fs::read_to_string(folder.join(history_file(TimelineId(newest))))?;
+    let newest = newest_timeline(folder)?;
+    if newest == TimelineId(1) {
+        return Ok(newest);
+    }
+    let history = fs::read_to_string(folder.join(history_file(newest)))?;
     let mut before = String::new();
     for line in history.lines() {
         let id = line
@@ -190,7 +190,7 @@ fn write_ancestors(folder: &Path) -> io::Result<TimelineId> {
         before.push_str(line);
         before.push('\n');
     }
-    Ok(TimelineId(newest))
+    Ok(newest)
 }
 
 /// Pads partly archived WAL segments to full size, since servers read whole pages. Returns the segment size.

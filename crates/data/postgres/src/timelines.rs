@@ -58,6 +58,13 @@ impl Ancestry {
         later.map(|(_, begins)| *begins)
     }
 
+    /// The place of a record that ends at `position`. A follower may know a timeline that it has not reached.
+    pub(crate) fn place_of_end(&self, position: WalPosition) -> WalPlace {
+        let reached = self.0.iter().rfind(|(_, begins)| *begins < position);
+        let timeline = reached.map_or(TimelineId(1), |(timeline, _)| *timeline);
+        WalPlace { timeline, position }
+    }
+
     /// The timeline history without its newest timeline, and the position at which that one forked off its parent.
     pub(crate) fn parent(mut self) -> Option<(Ancestry, WalPlace)> {
         let (_, position) = self.0.pop()?;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use crate::model::ParameterGroup;
 use crate::offerings::{
-    ACCEPTED_PASSWORDS, FORCE_SSL, FormulaError, InstanceClass, LOGICAL_REPLICATION, Program,
-    RESTRICTED_PASSWORDS, Rule, evaluate, find_class, find_default, lends_admin_privileges,
-    parameter_defaults, rule_of,
+    ACCEPTED_PASSWORDS, FORCE_SSL, FormulaError, InstanceClass, LOGICAL_REPLICATION,
+    ParameterDefault, Program, RESTRICTED_PASSWORDS, Rule, evaluate, find_class, find_default,
+    lends_admin_privileges, parameter_defaults, rule_of,
 };
 
 /// The beginning of the names of parameters that RDS has and PostgreSQL does not.
@@ -83,10 +83,18 @@ pub(crate) fn effective_for(
 /// Whether the group, or the version's default, refuses connections without TLS.
 #[must_use]
 pub fn force_ssl(engine_version: &str, group: Option<&ParameterGroup>) -> bool {
+    force_ssl_over(find_default(engine_version, FORCE_SSL), group)
+}
+
+/// Whether the group, or else this default, refuses connections without TLS.
+pub(crate) fn force_ssl_over(
+    default: Option<ParameterDefault>,
+    group: Option<&ParameterGroup>,
+) -> bool {
     let set = group
         .and_then(|group| group.settings.get(FORCE_SSL))
         .map(|setting| setting.value.as_str());
-    let value = set.or_else(|| find_default(engine_version, FORCE_SSL).map(|d| d.value));
+    let value = set.or(default.map(|d| d.value));
     value.is_some_and(|value| {
         ["1", "on", "true"]
             .iter()

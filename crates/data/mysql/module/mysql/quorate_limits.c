@@ -143,10 +143,20 @@ static bool may_use(Context *context, Text privilege)
 	return is_allowed(privilege);
 }
 
+/* Aurora's master user has CONNECTION_ADMIN. Ours has it for KILL alone, as it must not write to a closed blue/green side. */
+static bool kills_as_master(Context *context, Text privilege)
+{
+	static const char of_master[] = "ROLE_ADMIN";
+
+	return may_kill && is(privilege, "CONNECTION_ADMIN") && current_thd() && need_of(query_of(current_thd())) == KILLS &&
+		   next_has_grant(context, of_master, sizeof of_master - 1).is_held;
+}
+
 static Grant has_grant(Context *context, const char *name, size_t length)
 {
 	Grant grant = next_has_grant(context, name, length);
 
+	grant.is_held |= kills_as_master(context, (Text){name, length});
 	return grant.is_held && (is_trusted(context) || may_use(context, (Text){name, length})) ? grant : (Grant){false, false};
 }
 

@@ -85,7 +85,7 @@ impl ArchiverError {
 
 /// Whether an instance's log is archived.
 pub(crate) fn is_archived(instance: &Instance) -> bool {
-    instance.settings.backup_retention_days > 0 && instance.source.is_none()
+    instance.settings.backup_retention_days > 0
 }
 
 struct Run {

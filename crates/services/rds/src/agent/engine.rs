@@ -209,6 +209,11 @@ pub(crate) trait InstanceServer: SqlServer {
         assignment: &Assignment,
     ) -> Result<(), StepError>;
 
+    /// Makes data that was restored from a read replica's backup that of a primary.
+    async fn leave_source(&self) -> Result<(), EngineError> {
+        Ok(())
+    }
+
     /// Updates the SQL roles after a major version upgrade.
     async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 

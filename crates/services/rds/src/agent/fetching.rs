@@ -13,7 +13,7 @@ use crate::agent::host::AgentHost;
 use crate::agent::member::Member;
 use crate::agent::snapshot::SnapshotError;
 use crate::agent::taking::PACKED;
-use crate::model::{Restore, SnapshotObject};
+use crate::model::{Restore, Snapshot, SnapshotObject};
 use crate::packs;
 
 impl Member {
@@ -31,6 +31,19 @@ impl Member {
                 .await?;
         }
         Ok(self.paths.take_image(&self.replaced_at_creation())?)
+    }
+
+    /// Whether the instance is being restored from a read replica's backup.
+    pub(super) fn restores_replica(&self, assignment: &Assignment) -> Result<bool, StepError> {
+        let Some(restore) = &assignment.instance().restore else {
+            return Ok(false);
+        };
+        let base = self
+            .host
+            .catalog
+            .view()
+            .read::<Snapshot>(&restore.snapshot)?;
+        Ok(base.is_some_and(|base| base.record.is_of_replica))
     }
 
     /// Fetches a snapshot into a staging folder beside the member's data, and returns that folder.

@@ -1,5 +1,6 @@
 //! Supervision of a primary.
 
+use quorate_base::UnixMillis;
 use quorate_control::Progress;
 use quorate_engines::{SettingsTaken, SqlServer};
 
@@ -89,6 +90,9 @@ impl Member {
     ) -> Result<(), StepError> {
         let settings = &assignment.instance().settings;
         let first_start = assignment.instance().credentials_applied.is_none();
+        if self.restores_replica(assignment)? {
+            server.leave_source().await?;
+        }
         if first_start && !self.bootstrapped {
             server.make_accounts(self, assignment).await?;
         } else {
@@ -247,6 +251,7 @@ impl Member {
         assignment
             .change(&self.host, None, |instance| {
                 instance.credentials_applied = Some(fingerprint.clone());
+                instance.settings.master_password_at = Some(UnixMillis::now());
             })
             .await?;
         Ok(true)

@@ -36,6 +36,8 @@ pub(super) enum SummingError {
     Archive(#[from] ArchiveError),
     #[error("the checksums have an unknown form: {0}")]
     Form(#[from] serde_json::Error),
+    #[error("a read replica takes none")]
+    Replica,
 }
 
 impl Member {
@@ -65,9 +67,13 @@ impl Member {
         let id = self.resource_id.clone();
         let server = engine.server.clone();
         let epoch = assignment.instance().topology.epoch;
+        let is_replica = assignment.instance().source.is_some();
         let task = tokio::spawn(async move {
-            let outcome = match take(&server, &archive, (&id, epoch), &order, backup.rotation).await
-            {
+            let taken = match is_replica {
+                true => Err(SummingError::Replica),
+                false => take(&server, &archive, (&id, epoch), &order, backup.rotation).await,
+            };
+            let outcome = match taken {
                 Ok(taken) => ChecksumOutcome::Taken(taken),
                 Err(error) => ChecksumOutcome::Failed(error.to_string()),
             };

@@ -86,7 +86,7 @@ impl Member {
     }
 
     /// Whether a snapshot is in progress. An upgrade waits for it, as its data must match the version in its record.
-    fn is_copied(&self) -> Result<bool, StepError> {
+    pub(super) fn is_copied(&self) -> Result<bool, StepError> {
         let snapshots = self.host.catalog.view().list::<Snapshot>()?;
         Ok(snapshots.iter().any(|Stored { record, .. }| {
             record.instance_resource_id == self.resource_id

@@ -96,6 +96,7 @@ pub fn cluster(members: u16) -> Cluster {
             deletion_protection: false,
             http_endpoint: false,
             has_later_defaults: false,
+            has_aurora_tls_default: false,
             scaling: None,
             iam_authentication: false,
             security_groups: Vec::new(),

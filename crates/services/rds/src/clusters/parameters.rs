@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::clusters::model::{Capacity, Cluster, ClusterMember, ClusterParameterGroup, Scaling};
-use crate::effective::{EffectiveError, effective_for, force_ssl};
+use crate::effective::{EffectiveError, effective_for, force_ssl_over};
 use crate::model::ParameterGroup;
-use crate::offerings::Program;
+use crate::offerings::{FORCE_SSL, Program, find_aurora_default, find_default};
 use crate::parameters::WantedParameters;
 
 /// The parameters for the engine of an Aurora DB instance, except those that depend on its role as writer or reader.
@@ -79,9 +79,13 @@ pub fn member_parameters(
     let class = cluster
         .class_of(member)
         .ok_or_else(|| EffectiveError::UnknownClass(member.class.clone()))?;
+    let tls_default = match cluster.settings.has_aurora_tls_default {
+        true => find_aurora_default(version, FORCE_SSL),
+        false => find_default(version, FORCE_SSL),
+    };
     let mut wanted = WantedParameters {
         settings: effective_for(version, &class, Some(merged))?,
-        force_ssl: force_ssl(version, Some(merged)),
+        force_ssl: force_ssl_over(tls_default, Some(merged)),
         token_logins: cluster.settings.iam_authentication,
     };
     // Readers share the writer's pages, so they cannot stay behind.

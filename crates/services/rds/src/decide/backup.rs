@@ -124,9 +124,7 @@ pub fn decide_backup<'s>(
     if let Some((id, _)) = automated.iter().find(|snapshot| is_old(snapshot)) {
         return Some(BackupStep::Remove(id));
     }
-    let is_free = instance.status == Status::Available
-        && instance.desired == Desired::Running
-        && instance.source.is_none();
+    let is_free = instance.status == Status::Available && instance.desired == Desired::Running;
     if days == 0 || !is_free {
         return None;
     }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use quorate_base::ZoneName;
+use quorate_base::{UnixMillis, ZoneName};
 
 use crate::model::{PasswordVerifier, Recorded};
 
@@ -38,6 +38,9 @@ pub struct Settings {
     pub master_username: String,
     /// The hash that the engine checks the master password against. The password itself is kept nowhere.
     pub master_verifier: PasswordVerifier,
+    /// When a modification last gave the engine that password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub master_password_at: Option<UnixMillis>,
     /// Name of the DB parameter group.
     pub parameter_group: String,
     /// Name of the option group; none for the default one.

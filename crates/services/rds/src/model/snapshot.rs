@@ -50,6 +50,9 @@ pub struct Snapshot {
     /// Whether it was made of a retired copy, whose data is older than these settings.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_of_retired_copy: bool,
+    /// Whether it was made of a read replica, whose data still names a source.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_replica: bool,
     /// The accounts that may restore this snapshot (the `restore` attribute). They are only stored.
     pub restorable_by: BTreeSet<String>,
     /// Tags.
@@ -116,6 +119,7 @@ impl Snapshot {
             object: None,
             copied_from: None,
             is_of_retired_copy: false,
+            is_of_replica: instance.source.is_some(),
             restorable_by: BTreeSet::new(),
             tags: Vec::new(),
         }

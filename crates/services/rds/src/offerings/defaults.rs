@@ -16,6 +16,8 @@ pub struct ParameterDefault {
 
 /// The first major version in which RDS asks for TLS unless told otherwise.
 const FORCE_SSL_SINCE: u32 = 15;
+/// The same for Aurora.
+const AURORA_FORCE_SSL_SINCE: u32 = 17;
 
 const DEFAULTS: [ParameterDefault; 20] = [
     default("autovacuum_analyze_scale_factor", "0.05"),
@@ -87,6 +89,16 @@ pub(super) fn of_postgres(engine_version: &str) -> Vec<ParameterDefault> {
         .into_iter()
         .chain([default(FORCE_SSL, force_ssl)])
         .collect()
+}
+
+/// The default of one parameter of a cluster, where it is not the engine's own.
+#[must_use]
+pub fn find_aurora_default(engine_version: &str, name: &str) -> Option<ParameterDefault> {
+    let major: u32 = major_of(engine_version).parse().unwrap_or(0);
+    find_default(engine_version, name).map(|found| match found.name {
+        FORCE_SSL if major < AURORA_FORCE_SSL_SINCE => default(FORCE_SSL, "0"),
+        _ => found,
+    })
 }
 
 /// The default of one parameter, where it is not the engine's own.

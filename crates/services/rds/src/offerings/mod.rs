@@ -20,7 +20,7 @@ mod versions;
 pub use added_parameters::added_parameters;
 pub use audit::{AUDIT_OPTION, AuditSetting, audit_settings};
 pub use classes::{InstanceClass, all_classes, find_class};
-pub use defaults::{ParameterDefault, find_default, parameter_defaults};
+pub use defaults::{ParameterDefault, find_aurora_default, find_default, parameter_defaults};
 pub use engine::{
     AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, Program, aurora_version, family_of, is_downgrade,
     is_stand_in, major_of, matches_version, program_version, version_asked, with_program_version,

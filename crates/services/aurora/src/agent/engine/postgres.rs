@@ -287,10 +287,12 @@ impl Member {
     ) -> Result<Arc<RunningPostgres>, StepError> {
         keep_temporary_files_local(self, assignment)?;
         let mut wanted = launch.parameters;
-        if launch.part != Part::Writes {
-            let floors = self.postgres_tools(assignment)?.controldata().await?.floors;
-            raise_to(&mut wanted.settings, &floors);
-        }
+        let control = self.postgres_tools(assignment)?.controldata().await?;
+        let floors = match launch.part {
+            Part::Writes => control.floors_of_primary(&self.paths),
+            _ => control.floors,
+        };
+        raise_to(&mut wanted.settings, &floors);
         let upstream = match launch.part {
             Part::Writes => None,
             Part::Replicates(writer) | Part::Reads(writer) => writer.map(|at| self.upstream(at)),

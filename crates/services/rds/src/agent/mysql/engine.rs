@@ -16,7 +16,7 @@ use quorate_engines::{
 use quorate_integrity::{BadPage, ExtentCheck, InnodbPages, LogScan, PageFormat};
 use quorate_mysql::{
     MysqlPaths, MysqlUpgradeTool, RunningMysql, admin_password, check_data, describe_mysql,
-    last_transaction, log_ends_before, major_version_of, scan_logs,
+    forget_delay, last_transaction, log_ends_before, major_version_of, scan_logs, stand_alone,
 };
 
 use crate::agent::assignment::Assignment;
@@ -299,6 +299,12 @@ impl InstanceServer for RunningMysql {
         assignment: &Assignment,
     ) -> Result<(), StepError> {
         member.make_mysql_accounts(assignment, self).await
+    }
+
+    async fn leave_source(&self) -> Result<(), EngineError> {
+        stand_alone(self).await?;
+        forget_delay(self).await?;
+        self.lead().await
     }
 
     async fn renew_roles(

@@ -75,7 +75,9 @@ impl Member {
         let is_replica = facts.is_replica;
         if is_replica {
             server.allow_pausing().await?;
-            // A replica takes snapshots too, to seed its own replicas. Its engine may be paused for that, and not respond.
+            self.keep_archiving(assignment)?;
+            self.keep_summing(assignment)?;
+            // The engine may be paused for a snapshot, and not respond.
             self.keep_snapshots(assignment).await?;
             if self.taking.is_some() {
                 return Ok(Progress::Steady);

@@ -270,9 +270,10 @@ impl InstanceEngine for Postgres {
         let (server, config, control) = member.aside_postgres(assignment, place).await?;
         // If no transaction follows the restore target, recover to the end of the WAL.
         let to = log.to.filter(|_| laid.goes_beyond);
+        let is_marked = !member.restores_replica(assignment)?;
         Ok(match sums {
             Some(sums) => server.replay_to_checksums(config, &control, sums).await,
-            None => server.replay(config, &control, to).await,
+            None => server.replay(config, &control, to, is_marked).await,
         }?)
     }
 

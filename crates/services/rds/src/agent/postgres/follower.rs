@@ -80,7 +80,10 @@ impl Member {
                 return Ok(Progress::Done);
             }
             keep_slots(&*server.admin().await?, &self.wanted_slots(assignment)).await?;
-            if assignment.instance().upgrade.is_some() {
+            self.keep_archiving(assignment)?;
+            self.keep_summing(assignment)?;
+            self.keep_snapshots(assignment).await?;
+            if assignment.instance().upgrade.is_some() && !self.is_copied()? {
                 // The replica's source stops for the upgrade, and then runs another major version.
                 return self.upgrade_replica(assignment).await;
             }

@@ -27,15 +27,11 @@ impl Member {
         let mut wanted = assignment.wanted_without(without)?;
         wanted.fit_to_host(host_memory_bytes(), assignment.group.as_ref());
         let leads = start.upstream.is_none();
-        if !leads {
-            wanted.raise_to(&self.tools(assignment)?.controldata().await?.floors);
-        } else if self.paths.may_have_prepared() {
-            // A server does not start if `max_prepared_transactions` is too low for its prepared transactions, and a restored
-            // instance has the default parameter group.
-            let mut floors = self.tools(assignment)?.controldata().await?.floors;
-            floors.retain(|name, floor| name == "max_prepared_transactions" && *floor > 0);
-            wanted.raise_to(&floors);
-        }
+        let control = self.tools(assignment)?.controldata().await?;
+        wanted.raise_to(&match leads {
+            true => control.floors_of_primary(&self.paths),
+            false => control.floors,
+        });
         let mut config = self.configuration(
             instance,
             &wanted,

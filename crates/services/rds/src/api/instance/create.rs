@@ -173,6 +173,7 @@ async fn settings(context: &Context<'_>) -> Result<(Settings, Option<NewSecret>)
         db_name: db_name.map(str::to_owned),
         master_username: master.username,
         master_verifier: master.verifier,
+        master_password_at: None,
         parameter_group,
         option_group,
         subnet_group: place.subnet_group,

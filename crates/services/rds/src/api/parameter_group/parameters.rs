@@ -12,7 +12,7 @@ use crate::api::parameter_group::kind::GroupKind;
 use crate::api::parameter_group::spec::{self, FamilySpecs};
 use crate::api::{Context, Reply, invalid};
 use crate::model::{ApplyMethod, ParameterContext, ParameterSetting, ParameterSpec};
-use crate::offerings::{Rule, find_default};
+use crate::offerings::{Rule, find_aurora_default, find_default};
 
 /// The values that users set in a group, by parameter name.
 type Settings = BTreeMap<String, ParameterSetting>;
@@ -75,7 +75,10 @@ fn in_group<'a>(specs: &'a FamilySpecs, settings: Option<&'a Settings>) -> Vec<P
     let of = |name: &'a String| {
         let spec = specs.find(name);
         let set = settings.and_then(|settings| settings.get(name));
-        let default = find_default(&specs.version, name);
+        let default = match specs.is_aurora {
+            true => find_aurora_default(&specs.version, name),
+            false => find_default(&specs.version, name),
+        };
         let (value, source) = match (set, default) {
             (Some(set), _) => (Some(set.value.clone()), "user"),
             (None, Some(default)) => (Some(default.value.to_owned()), "system"),

@@ -28,6 +28,8 @@ pub(super) struct FamilySpecs {
     pub(super) missing_libraries: BTreeMap<String, BTreeSet<ZoneName>>,
     /// Whether all nodes run a release that omits parameters marked as ignored from an engine's configuration.
     pub(super) can_ignore: bool,
+    /// Whether the family is one of Aurora's.
+    pub(super) is_aurora: bool,
 }
 
 impl FamilySpecs {
@@ -72,6 +74,7 @@ impl FamilySpecs {
             version: version.to_owned(),
             specs,
             can_ignore,
+            is_aurora: family.starts_with("aurora-"),
         })
     }
 

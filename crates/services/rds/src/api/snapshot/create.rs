@@ -44,12 +44,6 @@ pub(crate) async fn intent(
     context.require_key(&stored.record.settings.recorded)?;
     let instance = &stored.record;
     let id = read::free_id(context, parameter, name).await?;
-    if instance.source.is_some() {
-        return Err(RdsError::InvalidInstanceState(format!(
-            "DB instance {} is a read replica: take the snapshot of its source.",
-            stored.id
-        )));
-    }
     // The request's tags replace the instance's.
     let own_tags = if instance.settings.copy_tags_to_snapshot && tags.is_empty() {
         &instance.tags

@@ -63,6 +63,9 @@ pub struct ClusterSettings {
     /// this from their source.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_later_defaults: bool,
+    /// Whether `rds.force_ssl` has Aurora's default. Clusters from before that keep refusing connections without TLS.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_aurora_tls_default: bool,
     /// The capacity range of its serverless members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scaling: Option<Scaling>,

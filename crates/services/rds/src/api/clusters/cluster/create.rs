@@ -156,6 +156,7 @@ pub(crate) async fn settings(
         database_name: database_name.map(str::to_owned),
         port_asked: program.port_default(),
         has_later_defaults: migration::earlier_node(context).await?.is_none(),
+        has_aurora_tls_default: true,
         master_secret: master.secret.as_ref().map(|secret| secret.id.clone()),
         ..ClusterSettings::default()
     };

@@ -72,6 +72,7 @@ fn settings(cluster: &Cluster, member: &ClusterMember) -> Settings {
         db_name: of_cluster.database_name.clone(),
         master_username: of_cluster.master_username.clone(),
         master_verifier: of_cluster.master_verifier.clone(),
+        master_password_at: None,
         parameter_group: member.parameter_group.clone(),
         subnet_group: of_cluster.subnet_group.clone(),
         port_asked: of_cluster.port_asked,

@@ -17,6 +17,11 @@ use crate::offerings::{ApiEngine, Program, matches_version, program_version};
 /// `RestoreDBClusterFromSnapshot` with the ARN of a DB snapshot.
 pub(super) async fn restore(context: &Context<'_>, id: &str, tags: Vec<Tag>, arn: &str) -> Reply {
     let stored = read::find(context, arn).await?;
+    if stored.record.is_of_replica {
+        return refused(
+            "A read replica's snapshot cannot be migrated to Aurora. Use one of its source.",
+        );
+    }
     let source = as_cluster(context, &stored.record.settings).await?;
     let upgraded_to = stored
         .record
@@ -129,6 +134,7 @@ async fn as_cluster(context: &Context<'_>, source: &Settings) -> Result<ClusterS
         storage_encrypted: source.storage_encrypted,
         storage_type: String::from("aurora"),
         has_later_defaults: true,
+        has_aurora_tls_default: false,
         recorded: Recorded {
             key: source.recorded.key.clone(),
             ..Recorded::default()
