@@ -1,7 +1,7 @@
 ##@ Simulators and soaks, for longer than the checks run them
 
 .PHONY: simulate simulate-volume simulate-aurora simulate-global soak soak-aurora soak-region growth differential \
-	judge permissions damage
+	judge lives permissions damage
 
 # The replicas' simulator is built for speed: it runs a process for each seed.
 simulate: ## Replicas in simulated time, by seed (SEEDS=1000 FROM=1; SEED=7 for one of them, with its story).
@@ -50,6 +50,11 @@ judge: build roots prefixes $(VENV)/ready ## Play SQL on each engine and compare
 		$(if $(ROUND),--round $(ROUND)) $(if $(EVERY),--every $(EVERY)) \
 		$(if $(SHRINK),--shrink $(SHRINK)) $(if $(WITHOUT),--without $(WITHOUT)) \
 		$(if $(KNOWN),--known) $(if $(REFUSALS),--refusals) $(if $(SQL),--sql '$(SQL)')
+
+lives: build roots prefixes $(VENV)/ready ## Put a resource of each kind through 30 random changes, for hours (KINDS="postgres table" SEEDS=10 FROM=1).
+	QUORATE_BIN=$(abspath $(TARGET))/debug/quorate PYTHONPATH=tests scripts/in-memory $(PYTHON) -m lives \
+		$(if $(KINDS),--kinds $(KINDS)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FROM),--from $(FROM)) \
+		$(if $(STEPS),--steps $(STEPS)) $(ARGS)
 
 permissions: build $(VENV)/ready ## Play generated calls as users with one Deny each, and check that it holds (SEEDS=200 FROM=1).
 	QUORATE_BIN=$(abspath $(TARGET))/debug/quorate PYTHONPATH=tests scripts/in-memory $(PYTHON) -m permissions \

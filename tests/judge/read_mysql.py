@@ -17,6 +17,8 @@ _ANSWER_S = 300
 # Up to here a difference shows the rows themselves.
 _KEPT_ROWS_MAX = 5_000
 _COUNTER = re.compile(r"(?m)^(\) .*?) AUTO_INCREMENT=(\d+)")
+# The end of a versioned table's current rows, before and from MariaDB 11.5 on.
+_ENDS_OF_TIME = (b"2038-01-19 03:14:07.999999", b"2106-02-07 06:28:15.999999")
 # Errors of the client's library: the connection is lost.
 _CLIENT_ERRORS = range(2000, 3000)
 
@@ -168,6 +170,8 @@ def _rows(connection, table, columns, definition, keeps_all):
         read += [] if "AS ROW START" in definition else ["row_start", "row_end"]
         table += " for system_time all"
     rows = connection.execute(f"select {', '.join(read) or 1} from {table}")
+    if table.endswith(" for system_time all"):
+        rows = [tuple(b"current" if value in _ENDS_OF_TIME else value for value in row) for row in rows]
     digests = [hashlib.md5(repr(row).encode()).hexdigest() for row in rows]
     each = zip(digests, map(_beginning, rows), strict=True) if keeps_all or len(rows) <= _KEPT_ROWS_MAX else ()
     return Rows(len(rows), hashlib.md5("".join(sorted(digests)).encode()).hexdigest(), tuple(each))

@@ -23,10 +23,12 @@ def _in_own_schema(alias, column):
 _RELATIONS = f"(select * from pg_class c where {_in_own_schema('c', 'relnamespace')})"
 
 # The first column of each query names a thing, and the others are its value.
+# A grant that is revoked again leaves the default rights written out.
 _OF_SERVER = {
     "database": """
         select datname, datdba::regrole, pg_encoding_to_char(encoding), datcollate, datctype, datistemplate,
-            datallowconn, datconnlimit, datacl, shobj_description(oid, 'pg_database'),
+            datallowconn, datconnlimit, coalesce(datacl, acldefault('d', datdba)),
+            shobj_description(oid, 'pg_database'),
             to_jsonb(d) ->> 'datlocprovider', to_jsonb(d) ->> 'daticulocale', to_jsonb(d) ->> 'datlocale'
         from pg_database d where datname <> 'rdsadmin'""",
     "account": """
@@ -42,9 +44,11 @@ _OF_SERVER = {
 
 _OF_DATABASE = {
     "schema": """
-        select nspname, nspowner::regrole, nspacl from pg_namespace where nspname !~ '^(pg_|information_schema$)'""",
+        select nspname, nspowner::regrole, coalesce(nspacl, acldefault('n', nspowner))
+        from pg_namespace where nspname !~ '^(pg_|information_schema$)'""",
     "relation": f"""
-        select c.oid::regclass, relkind, relpersistence, relowner::regrole, relacl, reloptions, relreplident,
+        select c.oid::regclass, relkind, relpersistence, relowner::regrole, reloptions, relreplident,
+            coalesce(relacl, acldefault(case relkind when 'S' then 's' else 'r' end::"char", relowner)),
             relrowsecurity, relforcerowsecurity, relispopulated, pg_get_partkeydef(c.oid),
             pg_get_expr(relpartbound, c.oid),
             array(select inhparent::regclass from pg_inherits where inhrelid = c.oid order by inhseqno)

@@ -27,7 +27,7 @@ FOLLOWERS, STANDBY = "followers", "standby"
 _APART_S = 1.1
 _FAILURES = (Broken, FollowerStopped, Late, ConnectionLost, ClientError, psycopg.Error, pymysql.Error)
 # An event that runs once is disabled when it begins, and dropped when it has ended.
-_EVENTS_DUE = """
+EVENTS_DUE = """
     select count(*) from information_schema.events where execute_at <= now()
     and (status = 'ENABLED' or last_executed is not null and on_completion = 'NOT PRESERVE')"""
 _numbers = itertools.count(1)
@@ -156,7 +156,7 @@ class _Trial:
         """The primary's contents, with a new mark: a follower that shows the mark has had all before it."""
         primary = self.subject.primary
         if self.player.is_mysql:
-            self.subject.wait(lambda: primary.one(_EVENTS_DUE) == 0, "the events that are due have run")
+            self.subject.wait(lambda: primary.one(EVENTS_DUE) == 0, "the events that are due have run")
         self.marks += 1
         primary.ask(f"insert into judge_marks values ({self.marks})")
         return self.jumps.undone(contents(primary))
