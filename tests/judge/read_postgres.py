@@ -186,7 +186,10 @@ def _of_rows(table):
 
 
 def _of_sequence(name, step):
-    return f"select last_value, is_called from {name}", lambda last, is_called: Sequence(last + step * is_called, step)
+    def value(last, is_called):
+        return Unreadable("02000", "it has no row") if last is None else Sequence(last + step * is_called, step)
+
+    return f"select max(last_value), bool_and(is_called) from {name}", value
 
 
 def _answers(connection, questions):

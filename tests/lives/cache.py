@@ -18,6 +18,8 @@ _LAST_DATABASE = 40
 _LEDGER = "ledger"
 _SERVING = ("leading", "following")
 _READERS = {
+    # It was evicted since the scan.
+    "none": lambda server, key: None,
     "string": lambda server, key: (server.strlen(key), server.getrange(key, 0, 40)),
     "list": lambda server, key: server.lrange(key, 0, -1),
     "set": lambda server, key: server.smembers(key),

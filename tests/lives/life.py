@@ -1,5 +1,6 @@
 """A life of any resource: its calls, the disturbances of a step, and the order of the checks."""
 
+import datetime
 import random
 from dataclasses import dataclass
 
@@ -74,7 +75,7 @@ class Life:
             self.writer.stop()
 
     def play(self, step):
-        self.story.append(f"{step}")
+        self.story.append(f"{step} at {datetime.datetime.now(datetime.UTC):%X}")
         self._meanwhile = step.meanwhile and (step.meanwhile, random.Random(step.seed + 1))
         getattr(self, step.move)(random.Random(step.seed))
         self.rest()

@@ -4,8 +4,6 @@ import os
 import traceback
 from dataclasses import dataclass
 
-from botocore.exceptions import BotoCoreError, ClientError
-
 from harness import roots
 from harness.region import OUTSIDE_TMP, Region
 from judge import engines
@@ -76,7 +74,7 @@ def play(name, seed, steps):
                 played.append(step)
                 life.play(step)
             life.check_restores()
-        except (AssertionError, BotoCoreError, ClientError, *life.ERRORS) as error:
+        except Exception as error:  # Whatever ends a life is a finding, and the other lives go on.
             place = [frame for frame in traceback.extract_tb(error.__traceback__) if "/lives/" in frame.filename][-1]
             finding = f"{type(error).__name__} in {place.name}: {error}"
             life.story += [f"  event: {event}" for event in life.last_events()]

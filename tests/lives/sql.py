@@ -25,6 +25,8 @@ _VALUES = ("rows ", "counter ", "large object ", "status of event ")
 _OF_VERSION = ("account pg_", "account mysql.", "membership ", "extension ", "comment ")
 _OWN_ROWS = re.compile(r"rows shop\.(public\.)?(ledger|marks)")
 _MASTER_ACCOUNT = (f"account {MASTER}@%", f"grants of {MASTER}@%")
+# pg_upgrade leaves out an index whose creation has failed.
+_INVALID_INDEX = re.compile(r" \| f \| . \| .$")
 # How the engines refuse a login.
 _REFUSALS = ("password authentication failed", "Access denied")
 
@@ -47,7 +49,7 @@ def across_versions(content):
     return {
         name: value if name.startswith(_VALUES) else "there"
         for name, value in content.items()
-        if name.startswith(_VALUES) or not name.startswith(_OF_VERSION)
+        if not name.startswith(_OF_VERSION) and not (name.startswith("index ") and _INVALID_INDEX.search(value))
     }
 
 
@@ -214,7 +216,10 @@ class SqlLife(Life):
         seed = dice.choice([seed for seed in range(1, 1000) if seed not in self.databases])
         self.databases.add(seed)
         player = Player(self.primary())
-        for block in draw_statements(self.engine.dialect, seed, rules_off(self.engine, [NEW_REPLICA])):
+        off = rules_off(self.engine, [NEW_REPLICA])
+        # An unlogged table may have such a sequence.
+        off |= {"unlogged_table"} if "unlogged_sequence" in off else set()
+        for block in draw_statements(self.engine.dialect, seed, off):
             for statement in block:
                 player.play(statement)
         player.leave()
