@@ -68,6 +68,30 @@ def test_a_damaged_backup_gets_a_successor(region, rds, shop, part):
     rds.delete(restored.identifier)
 
 
+def test_a_bad_page_of_a_map_holds_up_neither_a_replica_nor_a_snapshot(rds, whole):
+    shop = make_shop(rds, "maps", MultiAZ=False)
+    shop.ask("vacuum sales")
+    shop.ask("checkpoint")
+    table = table_file(shop, "primary")
+    flip(table.with_name(f"{table.name}_fsm"), 100)
+    type(shop)(shop.region, rds.replica("maps-reads", "maps")).wait("select count(*) from sales", ROWS)
+    flip(table.with_name(f"{table.name}_vm"), 100)
+    rds.wait_available("maps")
+    rds.api.create_db_snapshot(DBInstanceIdentifier="maps", DBSnapshotIdentifier="maps")
+    rds.api.get_waiter("db_snapshot_available").wait(DBSnapshotIdentifier="maps", WaiterConfig={"Delay": 1})
+    for name in ("maps-reads", "maps"):
+        rds.delete(name)
+
+
+def test_a_scrub_finds_damage_in_the_grants_of_mariadb(region, rds, whole):
+    shop = make_shop(rds, "grants", "mariadb")
+    scrub_cleanly(shop)
+    flip(data_of(shop, "standby") / "mysql/tables_priv.MAD", 8_300)
+    assert "tables_priv.MAD" in region.run("scrub", "grants", check=False).stdout
+    wait_rebuilt(shop)
+    rds.delete("grants")
+
+
 def test_a_scrub_reads_the_backups_from_before_a_rename(region, rds, whole):
     before = objects(region, "snapshot/**/*.data/*")
     wait_restorable(rds, make_shop(rds, "former", MultiAZ=False).identifier)

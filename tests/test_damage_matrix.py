@@ -32,6 +32,7 @@ ROUNDS = {
         "cache leader data/appendonlydir/appendonly.aof.N.incr.aof unreadable cold",
     ),
     "metadata": ("follower", "mariadb follower data/master.info unreadable cold"),
+    "grants": (None, "mariadb leader data/mysql/tables_priv.MAD zeroed cold"),
     "followers": (
         None,
         "postgres follower data/base/N/N unreadable cold",

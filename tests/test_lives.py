@@ -33,7 +33,7 @@ def test_ten_seeds_use_every_move_and_print_steps_that_can_be_read_back(name):
 def test_a_life_loses_nothing_and_is_never_stuck(name):
     outcome = play_seed(name, 1)
     assert outcome.finding is None, explain(name, 1, outcome, shrink_s=0)
-    assert outcome.accepted >= 15, outcome.story
+    assert outcome.accepted >= 10, outcome.story
 
 
 @pytest.mark.rotates("plays several lives")

@@ -7,14 +7,21 @@ use crate::{Archive, ArchiveError, ObjectName};
 
 impl Archive {
     /// Removes an object; fine when it is gone. It does not come back after a crash. An object of another owner stays.
+    /// So does one whose metadata file is damaged, as its owner is unknown. That is no error, or it would hold up every later removal.
     ///
     /// # Errors
-    /// [`ArchiveError::Corrupt`] when the metadata file cannot be read: the object stays, for inspection. Else why the archive
-    /// could not be used.
+    /// Why the archive could not be used.
     pub async fn remove(&self, name: &ObjectName) -> Result<(), ArchiveError> {
         self.check_writable("removing", name)?;
         let meta = self.description_key(name);
-        let Some(description) = self.description(name).await? else {
+        let description = match self.description(name).await {
+            Err(error @ ArchiveError::Corrupt { .. }) => {
+                tracing::warn!(%error, "a damaged object stays in the archive");
+                return Ok(());
+            }
+            description => description?,
+        };
+        let Some(description) = description else {
             // A concurrent removal may have just deleted the metadata file without an fsync yet.
             return self.sync_removal(meta.as_ref()).await;
         };

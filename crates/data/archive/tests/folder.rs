@@ -245,8 +245,8 @@ async fn a_damaged_description_is_found() {
         fs::write(&meta, damaged).unwrap();
         let error = stage.archive.head(&name("a")).await.unwrap_err();
         assert!(matches!(error, ArchiveError::Corrupt { .. }), "{error}");
-        let error = stage.archive.remove(&name("a")).await.unwrap_err();
-        assert!(matches!(error, ArchiveError::Corrupt { .. }), "{error}");
+        stage.archive.remove(&name("a")).await.unwrap();
+        assert!(meta.exists(), "it may be another owner's");
     }
 }
 

@@ -4,6 +4,7 @@
 //! of a damaged copy.
 
 mod append_only;
+mod aria_pages;
 mod binlog;
 mod checkpoint_extent;
 mod innodb_pages;
@@ -18,6 +19,7 @@ mod wal;
 mod wal_removals;
 
 pub use append_only::AppendOnlyExtent;
+pub use aria_pages::bad_system_tables;
 pub use binlog::{first_bad_event, first_bad_event_in};
 pub use checkpoint_extent::{CheckpointExtent, ExtentCheck};
 pub use innodb_pages::InnodbPages;

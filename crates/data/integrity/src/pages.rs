@@ -38,6 +38,14 @@ pub trait PageFormat: Sync {
     fn pages_min(&self, _file: &Path, _first_page: &[u8]) -> u64 {
         0
     }
+
+    /// Clears damaged pages that hold only hints, which the engine works out again. It may be running. Returns their number. Blocks.
+    ///
+    /// # Errors
+    /// If such a page cannot be written.
+    fn clear_bad_hints(&self, _data: &Path) -> io::Result<u64> {
+        Ok(0)
+    }
 }
 
 /// The kind of damage in a page.

@@ -1,6 +1,8 @@
 //! The checksums of PostgreSQL's pages, as `storage/checksum_impl.h` defines them.
 
+use std::fs::File;
 use std::io;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::pages::{PageCheck, PageFormat, files_below, is_zero};
@@ -22,10 +24,15 @@ pub struct PostgresPages;
 
 /// The main files of all relations.
 pub(crate) fn relation_files(data: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut files = files_of_tablespaces(data)?;
+    files.retain(|file| first_block(file).is_some());
+    Ok(files)
+}
+
+fn files_of_tablespaces(data: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = files_below(data, Path::new("global"), 0)?;
     files.extend(files_below(data, Path::new("base"), 1)?);
     files.extend(files_below(data, Path::new("pg_tblspc"), 3)?);
-    files.retain(|file| first_block(file).is_some());
     Ok(files)
 }
 
@@ -49,11 +56,58 @@ impl PageFormat for PostgresPages {
         let Some(first) = first_block(file).filter(|_| has_relations) else {
             return Some(Box::new(|_, _| true));
         };
-        // A relation grows by pages of zeros, which a crash may leave unused.
         Some(Box::new(move |number, page| {
-            page[8..10] == checksum(page, (first + number) as u32).to_ne_bytes() || is_zero(page)
+            is_intact(page, first + number)
         }))
     }
+
+    /// The server takes a bad page of a map for an empty one, but does not write that back. So every base backup would fail on it.
+    fn clear_bad_hints(&self, data: &Path) -> io::Result<u64> {
+        let mut cleared = 0;
+        for path in files_of_tablespaces(data)? {
+            let Some(first) = first_block_of_map(&path) else {
+                continue;
+            };
+            let mut options = File::options();
+            options
+                .read(true)
+                .write(true)
+                .custom_flags(nix::libc::O_NOFOLLOW);
+            // A map that was just dropped needs nothing, and the scrub reports one that cannot be read.
+            if let Ok(map) = options.open(data.join(path)) {
+                cleared += clear_bad_pages(&map, first)?;
+            }
+        }
+        Ok(cleared)
+    }
+}
+
+/// A relation grows by pages of zeros, which a crash may leave unused.
+fn is_intact(page: &[u8], block: u64) -> bool {
+    page[8..10] == checksum(page, block as u32).to_ne_bytes() || is_zero(page)
+}
+
+/// Zeros are right for any page of a map, also if the server has written it meanwhile: they promise no space, and no visible rows.
+fn clear_bad_pages(map: &File, first: u64) -> io::Result<u64> {
+    let (mut page, mut cleared) = ([0; PAGE_BYTES], 0);
+    for number in 0.. {
+        let at = number * PAGE_BYTES as u64;
+        if map.read_exact_at(&mut page, at).is_err() {
+            break;
+        }
+        if !is_intact(&page, first + number) {
+            map.write_all_at(&[0; PAGE_BYTES], at)?;
+            cleared += 1;
+        }
+    }
+    Ok(cleared)
+}
+
+/// As [`first_block`], for the maps of free space and visibility only.
+fn first_block_of_map(file: &Path) -> Option<u64> {
+    let name = file.file_name()?.to_str()?;
+    let (relation, segment) = name.split_once("_fsm").or(name.split_once("_vm"))?;
+    first_block(Path::new(&format!("{relation}{segment}")))
 }
 
 /// The number of a file's first block in its relation. None for other files, and for the maps of free space and visibility, which
@@ -95,6 +149,24 @@ mod tests {
         ] {
             assert_eq!(first_block(Path::new(name)), first, "{name}");
         }
+    }
+
+    #[test]
+    fn only_bad_pages_of_maps_are_cleared() {
+        let data = tempfile::tempdir().unwrap();
+        let folder = data.path().join("base/5");
+        std::fs::create_dir_all(&folder).unwrap();
+        let mut pages = [[7; PAGE_BYTES]; 2];
+        let sum = checksum(&pages[1], 1);
+        pages[1][8..10].copy_from_slice(&sum.to_ne_bytes());
+        let names = ["9", "9_init", "9_fsm", "9_vm"];
+        for name in names {
+            std::fs::write(folder.join(name), pages.concat()).unwrap();
+        }
+        assert_eq!(PostgresPages.clear_bad_hints(data.path()).unwrap(), 2);
+        let (kept, cleared) = (pages.concat(), [[0; PAGE_BYTES], pages[1]].concat());
+        let found = names.map(|name| std::fs::read(folder.join(name)).unwrap());
+        assert!(found == [kept.clone(), kept, cleared.clone(), cleared]);
     }
 
     #[test]

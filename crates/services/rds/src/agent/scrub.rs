@@ -309,6 +309,11 @@ impl Member {
                 bytes_per_s,
                 is_cancelled: &|| is_wanted.strong_count() == 0,
             };
+            if named.is_none()
+                && let cleared @ 1.. = format.clear_bad_hints(&data)?
+            {
+                tracing::warn!(data = %data.display(), cleared, "damaged pages of hints were cleared");
+            }
             let mut files = format.files(&data)?;
             files.retain(|file| named.as_ref().is_none_or(|only| only.contains(file)));
             scrubber.scrub_files(&files)
@@ -332,19 +337,20 @@ impl Member {
     /// Has all copies of the instance scrubbed, because a backup has met a bad page in one of them.
     pub(super) fn scrub_all_copies(&self, assignment: &Assignment) -> Result<(), EngineError> {
         for node in assignment.instance().topology.followers() {
-            let (host, node, question) = (
-                self.host.clone(),
-                node.clone(),
-                (self.resource_id.clone(), CopyOrder::Scrub),
-            );
-            tokio::spawn(async move {
-                let answer = host.call::<_, CopyState>(&node, COPY_METHOD, &question, CALL_TIMEOUT);
-                if let Err(error) = answer.await {
-                    tracing::warn!(%error, "a copy that may be damaged waits for its routine scrub");
-                }
-            });
+            self.ask_for_scrub(node.clone(), self.resource_id.clone());
         }
         self.paths.ask_for(Request::Scrub, &self.host.account)
+    }
+
+    /// Has a node scrub its copy of an instance, and does not wait for that.
+    pub(super) fn ask_for_scrub(&self, node: NodeId, id: String) {
+        let (host, question) = (self.host.clone(), (id, CopyOrder::Scrub));
+        tokio::spawn(async move {
+            let answer = host.call::<_, CopyState>(&node, COPY_METHOD, &question, CALL_TIMEOUT);
+            if let Err(error) = answer.await {
+                tracing::warn!(%error, "a copy that may be damaged waits for its routine scrub");
+            }
+        });
     }
 
     /// Takes a standby that is to be rebuilt out of sync, which has it copied afresh.

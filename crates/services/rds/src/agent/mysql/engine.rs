@@ -107,11 +107,17 @@ impl InstanceEngine for Mysql {
     async fn lost_files(
         &self,
         member: &Member,
-        _: &Assignment,
-        _: ExtentCheck,
+        assignment: &Assignment,
+        check: ExtentCheck,
     ) -> Result<Vec<BadPage>, StepError> {
         // InnoDB keeps each file's length in its header, and refuses a table that is missing.
-        Ok(member.older_tables().await?)
+        let mut lost = member.older_tables().await?;
+        // A crash may tear an Aria page that its log then mends, so an only copy starts all the same.
+        let instance = assignment.instance();
+        if check == ExtentCheck::Pages && (instance.topology.in_sync || instance.source.is_some()) {
+            lost.extend(member.bad_system_tables().await?);
+        }
+        Ok(lost)
     }
 
     fn major_version_of(&self, data: &Path) -> Result<Option<String>, EngineError> {
@@ -145,6 +151,7 @@ impl InstanceEngine for Mysql {
         _bytes_per_s: u64,
     ) -> Result<Vec<BadPage>, StepError> {
         let mut lost = member.older_tables().await?;
+        lost.extend(member.bad_system_tables().await?);
         lost.retain(|bad| only.is_none_or(|only| only.contains(&bad.file)));
         if let Some(server) = member.host.mysql_server(&member.resource_id) {
             lost.extend(server.unopenable_tables(only).await?);

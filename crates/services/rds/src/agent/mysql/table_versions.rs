@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
 use quorate_engines::{EngineError, MemberPaths, blocking, durable, millis};
-use quorate_integrity::{BAD_PAGES_MAX, BadPage, InnodbVersions};
+use quorate_integrity::{BAD_PAGES_MAX, BadPage, InnodbVersions, bad_system_tables};
 
 use crate::agent::member::Member;
 
@@ -29,6 +29,12 @@ fn read(paths: &MemberPaths) -> InnodbVersions {
 }
 
 impl Member {
+    pub(super) async fn bad_system_tables(&self) -> Result<Vec<BadPage>, EngineError> {
+        let data = self.paths.data();
+        let found = blocking(move || Ok(bad_system_tables(&data))).await;
+        found.map_err(EngineError::io("verify the system tables"))
+    }
+
     /// Brings the record up to date, unless that is not `due` yet. Returns when it is due next: it may take a hundredth of the time.
     pub(super) async fn record_versions(
         &self,
