@@ -29,12 +29,14 @@ async fn the_master_user_has_what_it_may_have_and_parameters_change() {
         said(&sql("select @@innodb_page_size, @@character_set_server")),
         "16384\tutf8mb4"
     );
-    // Simulate a server that an earlier release created, and one whose master user was dropped.
     said(&sql("revoke set user on *.* from app@'%'"));
+    keep_up(&running, "app").await.unwrap();
     let foreign = "create definer = other@localhost view shop.v as select 1 as n";
     assert!(!sql(foreign).status.success());
-    keep_up(&running, "app").await.unwrap();
+    // Simulate a server that an earlier release created, and one whose master user was dropped.
+    said(&sql("alter table mysql.rds_configuration comment = ''"));
     keep_up(&running, "nobody").await.unwrap();
+    keep_up(&running, "app").await.unwrap();
     said(&sql(foreign));
     set_master_password(&running, "app", &hash("other-secret"))
         .await
