@@ -4,9 +4,19 @@ import os
 
 import pytest
 
+from harness import faults
 from harness.aurora import Clusters
-from harness.damage import content, flip
-from harness.damage_steps import ROWS, data_of, make_shop, scrub_cleanly, shops, table_file, wait_rebuilt
+from harness.damage import HARMS, content, flip
+from harness.damage_steps import (
+    ROWS,
+    assert_both_copies_have_all,
+    data_of,
+    make_shop,
+    scrub_cleanly,
+    shops,
+    table_file,
+    wait_rebuilt,
+)
 from harness.items import dynamodb, ids, make_table
 from harness.poll import until
 from harness.restores import restore, wait_restorable
@@ -90,6 +100,18 @@ def test_a_scrub_finds_damage_in_the_grants_of_mariadb(region, rds, whole):
     assert "tables_priv.MAD" in region.run("scrub", "grants", check=False).stdout
     wait_rebuilt(shop)
     rds.delete("grants")
+
+
+@pytest.mark.parametrize("harm", ["flipped", "missing"])
+def test_a_scrub_finds_a_damaged_history_of_timelines(region, rds, shop, harm):
+    database = shop("postgres")
+    assert_both_copies_have_all(database)
+    faults.wait_in_sync(region, database.identifier)
+    scrub_cleanly(database)
+    HARMS[harm](data_of(database, "standby") / "pg_wal/00000002.history", 2, b"")
+    assert "00000002.history" in region.run("scrub", database.identifier, check=False).stdout
+    wait_rebuilt(database)
+    assert_both_copies_have_all(database)
 
 
 def test_a_scrub_reads_the_backups_from_before_a_rename(region, rds, whole):

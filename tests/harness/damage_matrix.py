@@ -136,7 +136,7 @@ class Trial:
         self.write()
         events = subject.events()
         if events is not None and self.count_retired() > self.retired:
-            assert any(re.search("damaged|does not start|rebuilt", event) for event in events[self.events :]), (
+            assert any(re.search("damaged|missing|does not start|rebuilt", event) for event in events[self.events :]), (
                 "no event names it"
             )
 

@@ -149,6 +149,12 @@ class ReadReplica(MultiAz):
         self.rds.replica(self.name, source["DBInstanceIdentifier"])
         return source
 
+    def scrub(self):
+        super().scrub()
+        # All instances' snapshots share a folder, so another's case may have struck the source's.
+        if self.region.has_copy_tools:
+            self.region.quorate("scrub", self.database.identifier)
+
 
 class MultiAzCluster(SqlSubject):
     def __init__(self, region, name, engine):

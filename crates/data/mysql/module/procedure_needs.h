@@ -37,7 +37,7 @@ static enum need need_of(Text statement)
 		return KILLS;
 	/* MariaDB stores these without the word SESSION. */
 	if (is(statement, "SET sql_log_bin = 1") || is(statement, "SET SESSION sql_log_bin = 1") ||
-		(opt_readonly && (is(statement, "SET sql_log_bin = 0") || is(statement, "SET SESSION sql_log_bin = 0"))))
+		((opt_readonly || follows) && (is(statement, "SET sql_log_bin = 0") || is(statement, "SET SESSION sql_log_bin = 0"))))
 		return SKIPS_LOG;
 	if (is(statement, "SET GLOBAL innodb_buffer_pool_dump_now = ON") ||
 		is(statement, "SET GLOBAL innodb_buffer_pool_load_now = ON") ||

@@ -13,8 +13,9 @@ use quorate_integrity::first_bad_event_in;
 
 use crate::admin::literal;
 use crate::binlog::{LogReader, log_files};
+use crate::domains::{of_primaries, sequence};
 use crate::flavour::Flavour;
-use crate::follow::{sequence, text, transactions};
+use crate::follow::{text, transactions};
 use crate::install::MysqlVersion;
 use crate::log_retention::is_held_back;
 use crate::running::RunningMysql;
@@ -201,7 +202,7 @@ impl RunningMysql {
             };
             let list = list.trim_matches(['[', ']']);
             let has_own = match flavour {
-                Flavour::Mariadb => list.split('-').nth(1) == Some(&*own.to_string()),
+                Flavour::Mariadb => of_primaries(list).split('-').nth(1) == Some(&*own.to_string()),
                 Flavour::Mysql => list.contains(&uuid(own)),
             };
             let before = number(flavour, list);

@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
+use crate::domains;
 use crate::external::Fields;
 use crate::gtid_set::GtidSet;
 
@@ -32,7 +33,7 @@ pub(crate) const MARIADB_CHECKPOINT: u8 = 161;
 pub(crate) const MARIADB_GTID: u8 = 162;
 pub(crate) const MARIADB_PREVIOUS: u8 = 163;
 
-/// The server name under which a [`GtidSet`] keeps MariaDB's transactions: all MariaDB servers share one sequence of numbers.
+/// The server name under which a [`GtidSet`] keeps the transactions of MariaDB's primaries, which share one sequence of numbers.
 pub(crate) const ONE_SEQUENCE: &str = "";
 
 /// The binlog files in a data folder, oldest first.
@@ -399,8 +400,8 @@ fn mysql_transaction(mut body: Fields<'_>) -> Option<Transaction> {
 
 fn mariadb_transaction(mut body: Fields<'_>, second: u64) -> Option<Transaction> {
     Some(Transaction {
-        server: ONE_SEQUENCE.to_owned(),
         number: body.number(8)?,
+        server: domains::name_of(body.number(4).unwrap_or_default()),
         time_us: second * 1_000_000,
     })
 }
@@ -423,8 +424,8 @@ fn mariadb_previous(mut body: Fields<'_>) -> Option<GtidSet> {
     const COUNT: u64 = (1 << 28) - 1;
     let mut set = GtidSet::default();
     for _ in 0..body.number(4)? & COUNT {
-        let _domain_and_server = body.bytes(8)?;
-        set.add(ONE_SEQUENCE, (1, body.number(8)?));
+        let (domain, _server) = (body.number(4)?, body.number(4)?);
+        set.add(&domains::name_of(domain), (1, body.number(8)?));
     }
     Some(set)
 }

@@ -11,8 +11,9 @@ use quorate_engines::{
 use crate::admin::{identifier, literal};
 use crate::archiving::logged_by;
 use crate::checksums::{KEEP_ROWS, SESSION, column, first};
+use crate::domains::{of_primaries, transactions_until};
 use crate::external::{APPLIER_USER, PROGRESS, SOURCE};
-use crate::replay::parse_transactions;
+use crate::gtid_set::GtidSet;
 use crate::running::of_clients;
 use crate::writes::{LOCK_WAIT_TIMEOUT, WAIT};
 use crate::{Flavour, REPLICATION_USER, RunningMysql, keep_external_source};
@@ -60,7 +61,10 @@ impl Cutover for RunningMysql {
     }
 
     fn excess(&self, position: &Position, other: &Position) -> Result<Option<String>, EngineError> {
-        let [own, other] = [position, other].map(|it| parse_transactions(self.flavour(), &it.0));
+        let [own, other] = [position, other].map(|it| match self.flavour() {
+            Flavour::Mariadb => transactions_until(&of_primaries(&it.0)),
+            Flavour::Mysql => GtidSet::parse(&it.0),
+        });
         Ok((!other.covers(&own)).then(|| format!("{} transactions", own.count_beyond(&other))))
     }
 

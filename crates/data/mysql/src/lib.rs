@@ -23,10 +23,12 @@ mod collations;
 mod config;
 mod copy;
 mod cutover;
+mod domains;
 mod error;
 mod event_orders;
 mod events;
 mod external;
+mod filters;
 mod flavour;
 mod follow;
 mod gtid_set;
@@ -45,6 +47,7 @@ mod password;
 mod paths;
 mod plugin;
 mod procedures;
+mod read_replica;
 mod relay;
 mod repair;
 mod replay;
@@ -81,6 +84,7 @@ pub use config::{AuroraFacts, MysqlConfig, MysqlRole, Pair, server_id};
 pub use copy::{CopyPlace, Pausing, Wait};
 pub use events::note_disabled_events;
 pub use external::keep_external_source;
+pub use filters::is_filter;
 pub use flavour::Flavour;
 pub use follow::{
     FollowState, FollowerError, Source, apply_received, apply_rest, follow, follow_state,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::filters::is_filter;
 use crate::flavour::Flavour;
 use crate::install::MysqlVersion;
 
@@ -90,6 +91,7 @@ pub(crate) fn option_name(name: &str, value: &str) -> Option<String> {
             .then(|| String::from("default_time_zone")),
         // These are set at runtime: `read_only` depends on the role, and `init_connect` must be tested first.
         READ_ONLY | INIT_CONNECT => None,
+        _ if is_filter(name) => None,
         _ => Some(format!("loose_{name}")),
     }
 }

@@ -6,8 +6,9 @@ use quorate_engines::{EngineError, SettingsTaken};
 
 use crate::admin::literal;
 use crate::config::{EVENT_SCHEDULER, MysqlConfig};
+use crate::filters::is_filter;
 use crate::parameter_names::{
-    HANDSHAKE, INIT_CONNECT, READ_ONLY, TIME_ZONE, fitting, is_of_characters, is_on, variable_name,
+    HANDSHAKE, INIT_CONNECT, READ_ONLY, TIME_ZONE, fitting, is_of_characters, variable_name,
 };
 use crate::running::RunningMysql;
 use crate::standing::default_of;
@@ -81,6 +82,7 @@ impl RunningMysql {
             self.take(&wanted, name).await?;
         }
         self.take_all(&wanted).await?;
+        self.take_replica_parameters(&wanted).await?;
         self.account()
             .write_private(&self.paths().config(), &text)?;
         *held = wanted;
@@ -103,23 +105,16 @@ impl RunningMysql {
         outcome.without_effect.remove(name);
         let requested = config.parameters.get(name).map(String::as_str);
         let follows = config.role.follows();
-        let ruled_out = match name {
-            READ_ONLY if follows && requested.is_some_and(|value| !is_on(value)) => {
-                Some("replicas and readers only read")
-            }
-            "collation_server" if !config.collation_fits() => {
-                Some("it is not a collation of character_set_server")
-            }
-            _ => None,
-        };
-        if let Some(why) = ruled_out {
+        if name == "collation_server" && !config.collation_fits() {
+            let why = "it is not a collation of character_set_server";
             outcome
                 .without_effect
                 .insert(name.to_owned(), why.to_owned());
             return Ok(());
         }
         let is_of_role = (name == EVENT_SCHEDULER && follows)
-            || (name == READ_ONLY && (follows || outcome.is_full));
+            || (name == READ_ONLY && (follows || outcome.is_full))
+            || is_filter(name);
         if is_of_role || LEFT_TO_A_START.contains(&name) {
             return Ok(());
         }
@@ -219,16 +214,19 @@ impl RunningMysql {
     /// Reports which parameters are pending a restart, refused, or without effect.
     pub async fn settings_taken(&self) -> SettingsTaken {
         let held = self.config.lock().await;
+        let [mut refused, mut without_effect] = self.unheeded_replica_parameters(&held).await;
         let outcome = self.outcome.lock().await;
         let differs = |name: &String| held.parameters.get(name) != outcome.started_with.get(name);
         let unfitting = outcome
             .unfitting
             .iter()
             .map(|name| (name.clone(), LACKING.to_owned()));
+        refused.extend(outcome.refused.clone());
+        without_effect.extend(unfitting.chain(outcome.without_effect.clone()));
         SettingsTaken {
             pending_restart: outcome.set_at_start.iter().any(differs),
-            refused: outcome.refused.clone(),
-            without_effect: unfitting.chain(outcome.without_effect.clone()).collect(),
+            refused,
+            without_effect,
         }
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! Their settings are stored in a table and applied by the node, so they survive restarts and failovers.
 
+use std::collections::BTreeMap;
+
 use quorate_engines::EngineError;
 
 use crate::admin::identifier;
@@ -34,6 +36,8 @@ const TARGET_DELAY: &str = "target delay";
 /// Each replica has its own value, so changes of this row are never logged.
 const SOURCE_DELAY: &str = "source delay";
 const TABLE: &str = "mysql.rds_configuration";
+/// In a procedure's body, this stands for the condition of [`follows`].
+pub(crate) const FOLLOWS: &str = "{follows}";
 
 /// The procedures with their parameters and bodies.
 ///
@@ -48,7 +52,7 @@ const PROCEDURES: [(&str, &str); 10] = [
     ),
     (
         "rds_rotate_slow_log()",
-        "BEGIN IF @@GLOBAL.read_only THEN \
+        "BEGIN IF {follows} THEN \
            SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'Call this on the source: a read replica gets the change from there'; END IF; \
          DROP TABLE IF EXISTS mysql.slow_log_backup; \
          CREATE TABLE IF NOT EXISTS mysql.slow_log_next LIKE mysql.slow_log; \
@@ -56,7 +60,7 @@ const PROCEDURES: [(&str, &str); 10] = [
     ),
     (
         "rds_rotate_general_log()",
-        "BEGIN IF @@GLOBAL.read_only THEN \
+        "BEGIN IF {follows} THEN \
            SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'Call this on the source: a read replica gets the change from there'; END IF; \
          DROP TABLE IF EXISTS mysql.general_log_backup; \
          CREATE TABLE IF NOT EXISTS mysql.general_log_next LIKE mysql.general_log; \
@@ -85,11 +89,11 @@ const PROCEDURES: [(&str, &str); 10] = [
          IF wanted < 0 OR wanted > (SELECT most FROM mysql.rds_configuration WHERE name = named) THEN \
            SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'The value is not valid for this parameter'; \
          END IF; \
-         IF named = 'source delay' AND NOT @@GLOBAL.read_only THEN \
+         IF named = 'source delay' AND NOT {follows} THEN \
            SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'Call this on a read replica'; \
          END IF; \
          COMMIT; \
-         IF @@GLOBAL.read_only THEN SET SESSION sql_log_bin = 0; END IF; \
+         IF {follows} THEN SET SESSION sql_log_bin = 0; END IF; \
          UPDATE mysql.rds_configuration SET value = wanted \
            WHERE name = named OR (name = 'source delay' AND named = 'target delay' AND NOT @@SESSION.sql_log_bin); \
          COMMIT; \
@@ -102,39 +106,27 @@ const PROCEDURES: [(&str, &str); 10] = [
     ),
 ];
 
-/// Creates the missing procedures. The server must be writable.
+/// Creates the missing procedures, and replaces outdated ones. The server must be writable.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineError> {
     const DOING: &str = "create the procedures";
-    // Replace the procedures that an earlier release created without today's support for read replicas.
-    let outdated = "SELECT CAST(routine_name AS CHAR) FROM information_schema.routines WHERE routine_schema = 'mysql' \
-        AND (routine_name IN ('rds_start_replication', 'rds_stop_replication') AND routine_definition NOT LIKE '% REPLICA;%' \
-          OR routine_name = 'rds_set_configuration' AND routine_definition NOT LIKE '%source delay%')";
-    for row in server.ask(DOING, outdated).await? {
-        let (name,): (String,) = mysql_async::from_row(row);
-        server
-            .run(
-                DOING,
-                &format!("DROP PROCEDURE IF EXISTS mysql.{}", identifier(&name)),
-            )
-            .await?;
-    }
-    let known = "SELECT CAST(routine_name AS CHAR) AS name FROM information_schema.routines WHERE routine_schema = 'mysql'";
-    let known = server.ask(DOING, known).await?;
-    let known: Vec<String> = known.iter().filter_map(|row| row.get(0)).collect();
-    let is_known = |signature: &str| {
-        let name = signature.split('(').next().unwrap_or_default();
-        known.iter().any(|known| known == name)
-    };
+    // An earlier release took only a read-only server for a replica, and had no delays.
+    let known = "SELECT CAST(routine_name AS CHAR), COALESCE(routine_definition LIKE '%rds_limits_follows%', 0) \
+        FROM information_schema.routines WHERE routine_schema = 'mysql'";
+    let known = server.ask(DOING, known).await?.into_iter();
+    let knows_followers: BTreeMap<String, bool> = known.map(mysql_async::from_row).collect();
     let mut missing = external::procedures(server.flavour());
     missing.extend(PROCEDURES.map(|(signature, body)| (signature.to_owned(), body.to_owned())));
     if server.flavour() == Flavour::Mariadb {
         let signature = String::from("rds_kill_query_id(IN query_id BIGINT)");
         missing.push((signature, String::from("KILL QUERY ID query_id")));
     }
-    missing.retain(|(signature, _)| !is_known(signature));
+    missing.retain(|(signature, body)| {
+        let known = knows_followers.get(name_of(signature));
+        known.is_none_or(|knows_followers| !knows_followers && body.contains(FOLLOWS))
+    });
     if missing.is_empty() {
         return Ok(());
     }
@@ -152,12 +144,61 @@ pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineE
         server.run(DOING, sql).await?;
     }
     for (signature, body) in missing {
+        let name = name_of(&signature);
+        let mut grants = Vec::new();
+        if knows_followers.contains_key(name) {
+            grants = grants_on(server, name).await?;
+            let remove = format!("DROP PROCEDURE IF EXISTS mysql.{name}");
+            server.run(DOING, &remove).await?;
+        }
+        let body = body.replace(FOLLOWS, &follows(server.flavour()));
         let make = format!(
             "CREATE DEFINER = {ADMIN_USER}@localhost PROCEDURE mysql.{signature} SQL SECURITY DEFINER {body}"
         );
-        server.run(DOING, &make).await?;
+        for sql in [make].iter().chain(&grants) {
+            server.run(DOING, sql).await?;
+        }
     }
     Ok(())
+}
+
+fn name_of(signature: &str) -> &str {
+    signature.split('(').next().unwrap_or_default()
+}
+
+/// The SQL condition for a server that follows another, or is frozen. A read replica may be writable, and a server may lack the plugin.
+fn follows(flavour: Flavour) -> String {
+    let schema = match flavour {
+        Flavour::Mariadb => "information_schema",
+        Flavour::Mysql => "performance_schema",
+    };
+    format!(
+        "(@@GLOBAL.read_only OR EXISTS (SELECT 1 FROM {schema}.global_variables \
+         WHERE variable_name = 'rds_limits_follows' AND variable_value = 'ON'))"
+    )
+}
+
+/// The statements that let the same accounts call a procedure again, whose grants go when it is dropped.
+async fn grants_on(server: &RunningMysql, name: &str) -> Result<Vec<String>, EngineError> {
+    let granted = format!(
+        "SELECT CAST(User AS CHAR), CAST(Host AS CHAR), FIND_IN_SET('Grant', Proc_priv) > 0 FROM mysql.procs_priv \
+         WHERE Db = 'mysql' AND Routine_name = '{name}' AND FIND_IN_SET('Execute', Proc_priv) \
+         AND (User, Host) IN (SELECT User, Host FROM mysql.user)"
+    );
+    let rows = server.ask("read a procedure's grants", &granted).await?;
+    let grants = rows.into_iter().map(|row| {
+        let (user, host, is_grantable): (String, String, bool) = mysql_async::from_row(row);
+        // MariaDB's roles have no host.
+        let host = (!host.is_empty()).then(|| format!("@{}", identifier(&host)));
+        let option = if is_grantable {
+            " WITH GRANT OPTION"
+        } else {
+            ""
+        };
+        let account = identifier(&user) + &host.unwrap_or_default();
+        format!("GRANT EXECUTE ON PROCEDURE mysql.{name} TO {account}{option}")
+    });
+    Ok(grants.collect())
 }
 
 /// Gives a replica cluster's writer the delay that users have set on it.

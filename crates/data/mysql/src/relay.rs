@@ -11,9 +11,8 @@ use std::path::{Path, PathBuf};
 
 use quorate_base::UnixMillis;
 
-use crate::binlog::{
-    Event, LogReader, MAGIC, ONE_SEQUENCE, Transaction, previous, start_of_stream,
-};
+use crate::binlog::{Event, LogReader, MAGIC, Transaction, previous, start_of_stream};
+use crate::domains::is_domain;
 use crate::event_orders::EventOrders;
 use crate::gtid_set::GtidSet;
 
@@ -161,7 +160,7 @@ impl Relay {
                     } else if is_wanted && (is_late || self.seen.as_ref().is_some_and(lacks)) {
                         break Left::AtTargetTime;
                     } else if is_wanted {
-                        if !has_any && begun.server != ONE_SEQUENCE {
+                        if !has_any && !is_domain(&begun.server) {
                             // Begin the relay log with a rotate event. Without one, MySQL 8.4 takes the last relay log for torn and
                             // removes it, if it begins with a non-InnoDB change.
                             out.write_all(&start_of_stream(self.files.len() + 1))?;
@@ -192,7 +191,7 @@ impl Relay {
 
     fn count(&mut self, begun: &Transaction) {
         // A MariaDB GTID position implies all lower sequence numbers.
-        let first = if begun.server == ONE_SEQUENCE {
+        let first = if is_domain(&begun.server) {
             1
         } else {
             begun.number

@@ -12,9 +12,10 @@ use quorate_engines::{Checksums, EngineError, blocking, durable};
 use crate::archiving::logged_by;
 use crate::binlog::ONE_SEQUENCE;
 use crate::config::{MysqlConfig, MysqlRole, Pair};
+use crate::domains::transactions_until;
 use crate::events::wake_events;
 use crate::flavour::Flavour;
-use crate::follow::{pass_cascade, sequence, text};
+use crate::follow::{pass_cascade, text};
 use crate::gtid_set::GtidSet;
 use crate::install::MysqlVersion;
 use crate::relay::{BinlogLeg, Relay, Until};
@@ -232,10 +233,8 @@ pub(crate) async fn transactions_of(server: &RunningMysql) -> Result<GtidSet, En
 
 /// Reads MySQL's set of transactions, or MariaDB's position.
 pub(crate) fn parse_transactions(flavour: Flavour, text: &str) -> GtidSet {
-    if flavour == Flavour::Mysql {
-        return GtidSet::parse(text);
+    match flavour {
+        Flavour::Mysql => GtidSet::parse(text),
+        Flavour::Mariadb => transactions_until(text),
     }
-    let mut set = GtidSet::default();
-    set.add(ONE_SEQUENCE, (1, sequence(text).unwrap_or(0)));
-    set
 }

@@ -22,6 +22,7 @@ use crate::own_accounts::{AccountWatch, AdminAccount};
 use crate::parameter_names::READ_ONLY;
 use crate::parameters::Outcome;
 use crate::paths::MysqlPaths;
+use crate::read_replica::ReplicaSettings;
 use crate::repair::repair_tables;
 use crate::scan_through::ScannedThrough;
 use crate::standby::{NO_SUCH_THREAD, waits};
@@ -45,6 +46,8 @@ pub struct RunningMysql {
     pub(crate) config: Mutex<MysqlConfig>,
     pub(crate) additions: Additions,
     pub(crate) outcome: Mutex<Outcome>,
+    /// None unless the server is a read replica.
+    pub(crate) replica: Mutex<Option<ReplicaSettings>>,
     started: Started,
     /// Whether the server started as a replica with MEMORY tables, and so lacks some of their rows.
     lacks_memory_rows: bool,
@@ -92,6 +95,7 @@ impl RunningMysql {
             account_watch: AccountWatch::new(admin, connection()),
             outcome: Mutex::new(outcome),
             config: Mutex::new(config),
+            replica: Mutex::new(None),
             additions,
             started,
             scanned_through: Mutex::new(None),
@@ -326,7 +330,7 @@ impl RunningMysql {
 
     /// Disconnects all clients, as a promotion does at AWS. A session may still have the binlog disabled from the server's time
     /// as a replica.
-    async fn end_clients(&self, doing: &str) -> Result<(), EngineError> {
+    pub(crate) async fn end_clients(&self, doing: &str) -> Result<(), EngineError> {
         self.end_connections(doing, &of_clients()).await
     }
 

@@ -56,7 +56,7 @@ pub use controldata::{ControlData, raise_to};
 pub use discover::{EngineVersion, PostgresInstall, find_postgres};
 pub use flushed::FlushedWal;
 pub use lag::FollowerLag;
-pub use log_end::{KnownRemovals, removed_by_wal, scan_wal, wal_end};
+pub use log_end::{KnownRemovals, damaged_history, removed_by_wal, scan_wal, wal_end};
 pub use logical_slots::{CarriedSlots, LostSlot, SlotRecorder, SlotRetention, SlotTakeover};
 pub use modules::MAJORS as MODULE_MAJORS;
 pub use probe::{

@@ -5,11 +5,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_engines::{EngineError, TimelineId, WalPlace, WalPosition};
-use quorate_integrity::{LogScan, RemovalSearch, WalFiles};
+use quorate_integrity::{BadPage, LogScan, PageFault, RemovalSearch, WalFiles};
 
-use crate::archiving::{LOG_FOLDER, read_history};
+use crate::archiving::{LOG_FOLDER, newest_timeline, read_history};
 use crate::controldata::ControlData;
-use crate::timelines::Ancestry;
+use crate::timelines::{Ancestry, history_file, is_whole_history};
 use crate::wal::Wal;
 
 /// The end that the WAL on the folder's newest timeline claims to have; none if it does not continue the last checkpoint. This is
@@ -100,6 +100,23 @@ fn scan_and_search(
     Ok(best.map(|scan| LogScan {
         has_hole: scan.has_hole && !is_clean(&scan),
         ..scan
+    }))
+}
+
+/// The history file of the newest timeline, if it is missing or garbled. A server needs it to start as a follower, to be copied,
+/// and to be promoted, but may run for months without reading it. Blocks.
+///
+/// # Errors
+/// [`EngineError::Io`] if the WAL's folder cannot be listed.
+pub fn damaged_history(data: &Path, control: &ControlData) -> Result<Option<BadPage>, EngineError> {
+    let folder = data.join(LOG_FOLDER);
+    let newest = newest_timeline(&folder).map_err(EngineError::io("list the WAL"))?;
+    let timeline = newest.max(control.timeline);
+    let is_whole = read_history(&folder, timeline).is_ok_and(|it| is_whole_history(&it, timeline));
+    Ok((!is_whole).then(|| BadPage {
+        file: Path::new(LOG_FOLDER).join(history_file(timeline)),
+        page: 0,
+        fault: PageFault::Lost,
     }))
 }
 

@@ -19,6 +19,15 @@ pub(crate) fn history_file(timeline: TimelineId) -> String {
     format!("{:08X}.history", timeline.0)
 }
 
+/// Whether a text can be all of a timeline's history file, which has no checksum.
+pub(crate) fn is_whole_history(history: &str, timeline: TimelineId) -> bool {
+    let is_text = history.ends_with('\n') && !history.contains('\0');
+    let ascends = |ancestry: Ancestry| {
+        ancestry.0.len() > 1 && ancestry.0.is_sorted_by(|one, next| one.0 < next.0)
+    };
+    timeline.0 <= 1 || (is_text && Ancestry::parse(history, timeline).is_some_and(ascends))
+}
+
 /// The position at which the WAL file with this name begins; none for other files.
 #[must_use]
 pub fn segment_start(name: &str, segment_bytes: u64) -> Option<WalPosition> {
@@ -176,6 +185,24 @@ mod tests {
             only.parts(SEGMENT, at, at.position, 1).unwrap(),
             (Vec::new(), at)
         );
+    }
+
+    #[test]
+    fn a_history_that_is_cut_or_garbled_is_not_whole() {
+        let whole = "1\t0/3000148\tno recovery target specified\n\n2\t0/50000A0\tpromoted\n";
+        assert!(is_whole_history(whole, TimelineId(3)));
+        assert!(is_whole_history("", TimelineId(1)));
+        let zeroed = whole.replace("promoted", "\0\0");
+        for bad in [
+            "",
+            "\n",
+            &whole[..7],
+            &zeroed,
+            &whole.replace("0/5", "?/5"),
+            &whole.replace("\n2", "\n7"),
+        ] {
+            assert!(!is_whole_history(bad, TimelineId(3)), "{bad:?}");
+        }
     }
 
     #[test]

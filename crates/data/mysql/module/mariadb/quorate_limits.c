@@ -9,10 +9,13 @@
  * The server has no hook for the latter two, so two entries of its tables of virtual functions are replaced.
  *
  * Everything is found by name or by measuring. A node sees a refusal happen before it gives the plugin to a server with data.
+ *
+ * As the plugin that no user can remove, it also holds `stopwords.h`.
  */
 #define _GNU_SOURCE
 #include "plugin.h"
 
+#include "../call_sites.h"
 #include "../procedure_needs.h"
 #include "../virtual_functions.h"
 
@@ -34,6 +37,14 @@ extern char *thd_priv_user(THD *thd, size_t *length);
 extern const char *thd_client_ip(THD *thd);
 extern Text *thd_query_string(THD *thd);
 extern void skip_grants(void *context) __asm__("_ZN16Security_context11skip_grantsEv");
+extern Plugin *mysql_mandatory_plugins[], *mysql_optional_plugins[];
+
+static Text statement_of(THD *thd)
+{
+	return *thd_query_string(thd);
+}
+
+#include "../stopwords.h"
 
 static int (*next_statement)(void *self, THD *thd, unsigned *next);
 static void *(*next_load_file)(void *self, void *room);
@@ -90,7 +101,7 @@ static int run_statement(void *self, THD *thd, unsigned *next)
 {
 	Access *access = access_of(thd), taken = reserved(), held = *access & taken;
 
-	*access = (*access & ~taken) | (is_admin(thd) ? NEEDED[need_of(*thd_query_string(thd))] : 0);
+	*access = (*access & ~taken) | (is_admin(thd) ? NEEDED[need_of(statement_of(thd))] : 0);
 	int failed = next_statement(self, thd, next);
 	*access = (*access & ~taken) | held;
 	return failed;
@@ -118,8 +129,18 @@ static void notice(THD *thd, unsigned class, const void *event)
 		*access_of(thd) &= ~reserved() | BINLOG_REPLAY;
 }
 
+static Variable **innodb_variables(Plugin **built_in)
+{
+	for (; *built_in; built_in++)
+		for (Plugin *plugin = *built_in; plugin->name; plugin++)
+			if (strcmp(plugin->name, "InnoDB") == 0)
+				return plugin->variables;
+	return NULL;
+}
+
 static int begin(void *plugin)
 {
+	Redirect of_log = redirect_of_log();
 	void **statement = entry_of("_ZTV13sp_instr_stmt", "_ZN13sp_instr_stmt9exec_coreEP3THDPj");
 	void **file = entry_of("_ZTV14Item_load_file", "_ZN14Item_load_file7val_strEP6String");
 
@@ -129,6 +150,9 @@ static int begin(void *plugin)
 	next_load_file = *file;
 	*statement = run_statement;
 	*file = load_file;
+	if (!redirect_calls(&of_log, 1))
+		of_log.sites = 0;
+	carry_stopwords(innodb_variables(mysql_optional_plugins) ?: innodb_variables(mysql_mandatory_plugins), of_log);
 	return 0;
 }
 

@@ -7,16 +7,22 @@
  * - of the dynamic ones, only those in ALLOWED count, and GRANT refuses the others.
  * The server has no hooks for that, so its calls of six functions are redirected. A program that does not fit ends as it loads this
  * file, which a node tries before it gives the plugin to a server with data.
+ *
+ * As the plugin that no user can remove, it also holds `stopwords.h`.
  */
 #define _GNU_SOURCE
 #include <stdbool.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "call_sites.h"
 #include "plugin.h"
 
+#include "../call_sites.h"
 #include "../procedure_needs.h"
+
+extern Text statement_of(THD *thd) __asm__("_Z16thd_query_unsafeP3THD");
+
+#include "../stopwords.h"
 
 /* auth_acls.h */
 enum { SHUTDOWN = 1 << 7, FILES = 1 << 9, SUPER = 1 << 15, RESERVED = SHUTDOWN | FILES | SUPER };
@@ -48,7 +54,6 @@ typedef struct Names
 typedef bool RunGrant(THD *, const char *, void *, unsigned long, bool, bool, const Names **, bool, void *);
 
 extern void my_error(int code, int flags, ...) __asm__("_Z8my_erroriiz");
-extern Text query_of(THD *thd) __asm__("_Z16thd_query_unsafeP3THD");
 extern char get_context(THD *thd, Context **context) __asm__("_Z24thd_get_security_contextP3THDPP16Security_context");
 extern Text address_of(Context *context) __asm__("_ZNK16Security_context2ipEv");
 extern Text user_of(Context *context) __asm__("_ZNK16Security_context9priv_userEv");
@@ -128,7 +133,7 @@ static bool is_allowed(Text privilege)
 
 static bool may_use(Context *context, Text privilege)
 {
-	enum need need = current_thd() ? need_of(query_of(current_thd())) : NOTHING;
+	enum need need = current_thd() ? need_of(statement_of(current_thd())) : NOTHING;
 	enum need lent = is(user_of(context), "rdsadmin") ? need : NOTHING;
 
 	/* It also overrides read_only. */
@@ -148,7 +153,7 @@ static bool kills_as_master(Context *context, Text privilege)
 {
 	static const char of_master[] = "ROLE_ADMIN";
 
-	return may_kill && is(privilege, "CONNECTION_ADMIN") && current_thd() && need_of(query_of(current_thd())) == KILLS &&
+	return may_kill && is(privilege, "CONNECTION_ADMIN") && current_thd() && need_of(statement_of(current_thd())) == KILLS &&
 		   next_has_grant(context, of_master, sizeof of_master - 1).is_held;
 }
 
@@ -206,6 +211,7 @@ static bool grant(THD *thd, const char *database, void *users, unsigned long acc
 }
 
 static int interface;
+static Redirect of_log;
 
 /* The type of a set of privileges has changed within 8.0 and 8.4. */
 #define GRANT_WITH(type) "_Z11mysql_grantP3THDPKcR4ListI8LEX_USERE" type "bbRKS3_I17MYSQL_LEX_CSTRINGEbP12LEX_GRANT_AS"
@@ -216,6 +222,7 @@ __attribute__((constructor)) static void fit_to_server(void)
 	if (!next_grant)
 		next_grant = dlsym(RTLD_DEFAULT, GRANT_WITH("m"));
 	Redirect all[] = {
+		redirect_of_log(),
 		{next_has_grant, has_grant, 0}, {next_take_roles, take_roles, 0}, {next_take_definer, take_definer, 0},
 		{next_log_in, log_in, 0}, {next_execute, execute, 0}, {next_grant, grant, 0},
 	};
@@ -226,10 +233,19 @@ __attribute__((constructor)) static void fit_to_server(void)
 		fputs("rds_limits does not fit this program\n", stderr);
 		_exit(1);
 	}
+	of_log = all[0];
+}
+
+static int begin(void *plugin)
+{
+	const Plugin *innodb = dlsym(RTLD_DEFAULT, "builtin_innobase_plugin");
+
+	carry_stopwords(innodb ? innodb->variables : NULL, of_log);
+	return 0;
 }
 
 Plugin _mysql_plugin_declarations_[] = {
-	{DAEMON, &interface, "rds_limits", "Quorate", "Keeps SUPER and FILE from users", LICENSE_GPL, NULL, NULL, NULL, 0x0100, NULL,
+	{DAEMON, &interface, "rds_limits", "Quorate", "Keeps SUPER and FILE from users", LICENSE_GPL, begin, NULL, NULL, 0x0100, NULL,
 	 variables, NULL, 0},
 	{0},
 };

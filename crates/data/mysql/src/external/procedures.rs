@@ -2,6 +2,7 @@
 
 use super::orders::{PROGRESS, SOURCE};
 use crate::flavour::Flavour;
+use crate::procedures::FOLLOWS;
 
 const ACCOUNT: &str = "IN host_name VARCHAR(255), IN host_port INT, IN user_name TEXT CHARSET utf8mb4, \
     IN user_password TEXT CHARSET utf8mb4";
@@ -69,7 +70,7 @@ pub(crate) fn procedures(flavour: Flavour) -> Vec<(String, String)> {
 /// that on other followers.
 fn unless_replica(verb: &str, message: &str, otherwise: &str) -> String {
     format!(
-        "IF @@GLOBAL.read_only THEN {verb} REPLICA; {} ELSE {otherwise} END IF;",
+        "IF {FOLLOWS} THEN {verb} REPLICA; {} ELSE {otherwise} END IF;",
         say(message)
     )
 }
@@ -173,7 +174,7 @@ fn status(flavour: Flavour) -> String {
 /// command.
 fn order(before: &str, changes: &str) -> String {
     let follows = refuse(
-        "@@GLOBAL.read_only",
+        FOLLOWS,
         "Only a writable server can follow an external source",
     );
     format!(

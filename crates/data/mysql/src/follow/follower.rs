@@ -29,6 +29,10 @@ pub struct Source {
     pub(super) answers: bool,
     /// The seconds that the follower stays behind.
     pub delay_s: u64,
+    /// The server ids under which a read replica may have taken writes, which its source lacks.
+    pub own_ids: Vec<u32>,
+    /// Whether the source may be a read replica with filters. MariaDB's log then lacks some numbers.
+    pub may_have_gaps: bool,
 }
 
 impl Source {
@@ -40,6 +44,8 @@ impl Source {
             user: String::from(REPLICATION_USER),
             answers: false,
             delay_s: 0,
+            own_ids: Vec::new(),
+            may_have_gaps: false,
         }
     }
 
@@ -48,10 +54,9 @@ impl Source {
     #[must_use]
     pub fn of_standby(address: SocketAddr, copy: &str) -> Source {
         Source {
-            address,
             user: standby_user(copy),
             answers: true,
-            delay_s: 0,
+            ..Source::new(address)
         }
     }
 }
@@ -189,7 +194,7 @@ pub(crate) async fn last_received(
     let number = match server.flavour() {
         Flavour::Mariadb => text(&rows, "Gtid_IO_Pos")
             .as_deref()
-            .and_then(mariadb::sequence),
+            .and_then(crate::domains::sequence),
         Flavour::Mysql => text(&rows, "Retrieved_Gtid_Set")
             .map(|set| GtidSet::parse(&set).last_of(&uuid(source).replace('-', ""))),
     };
@@ -258,9 +263,10 @@ pub async fn apply_rest(server: &RunningMysql, within: Duration) -> Result<(), E
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub async fn stand_alone(server: &RunningMysql) -> Result<(), EngineError> {
     match server.flavour() {
-        Flavour::Mariadb => mariadb::stand_alone(server).await,
-        Flavour::Mysql => mysql::stand_alone(server).await,
+        Flavour::Mariadb => mariadb::stand_alone(server).await?,
+        Flavour::Mysql => mysql::stand_alone(server).await?,
     }
+    server.forget_replica_parameters().await
 }
 
 /// The replication status; none if replication was never configured.

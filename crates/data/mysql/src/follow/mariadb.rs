@@ -1,4 +1,4 @@
-//! MariaDB's replication commands. All servers number their transactions in one GTID domain.
+//! MariaDB's replication commands.
 
 use std::io;
 use std::path::Path;
@@ -8,7 +8,8 @@ use quorate_engines::{EngineError, blocking};
 
 use super::follower::{APPLYING, FollowState, FollowerError, Source, text};
 use crate::admin::literal;
-use crate::binlog::{LogReader, ONE_SEQUENCE, listed};
+use crate::binlog::{LogReader, listed};
+use crate::domains::{furthest, is_same, transactions_until, within};
 use crate::gtid_set::GtidSet;
 use crate::running::RunningMysql;
 
@@ -20,13 +21,17 @@ pub(super) async fn set_source(server: &RunningMysql, source: &Source) -> Result
     let doing = "follow the writer";
     server.run(doing, "STOP SLAVE").await?;
     let Positions { logged, noted } = positions(server).await?;
-    if logged > noted {
-        let take = "SET GLOBAL gtid_slave_pos = @@GLOBAL.gtid_binlog_pos";
-        server.run(doing, take).await?;
+    let is_own = |domain| source.own_ids.iter().any(|id| u64::from(*id) == domain);
+    let replicated = within(&logged, |domain| !is_own(domain));
+    if !transactions_until(&noted).covers(&transactions_until(&replicated)) {
+        let position = literal(&furthest(&noted, &logged))?;
+        let take = format!("SET GLOBAL gtid_slave_pos = {position}");
+        server.run(doing, &take).await?;
     }
     let answers = format!(
-        "SET GLOBAL rpl_semi_sync_slave_enabled = {}",
-        u8::from(source.answers)
+        "SET GLOBAL rpl_semi_sync_slave_enabled = {}, GLOBAL gtid_strict_mode = {}",
+        u8::from(source.answers),
+        u8::from(!source.may_have_gaps)
     );
     server.run(doing, &answers).await?;
     let tls = server.paths().client_tls();
@@ -72,7 +77,7 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
         return if status.get("Using_Gtid") == "No" {
             Ok(status.get("Slave_SQL_Running_State").contains(ALL_READ))
         } else {
-            Ok(status.get("Gtid_IO_Pos") == applied(server).await?)
+            Ok(is_same(&status.get("Gtid_IO_Pos"), &applied(server).await?))
         };
     }
     let Some((file, position)) = first_unapplied(server).await? else {
@@ -91,8 +96,7 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
 /// The relay log file and offset of the first transaction that a follower has received but not applied.
 async fn first_unapplied(server: &RunningMysql) -> Result<Option<(String, u64)>, EngineError> {
     let Positions { logged, noted } = positions(server).await?;
-    let mut applied = GtidSet::default();
-    applied.add(ONE_SEQUENCE, (1, logged.max(noted).unwrap_or_default()));
+    let applied = transactions_until(&furthest(&logged, &noted));
     let data = server.paths().data();
     let found = blocking(move || first_in_relay_log(&data, &applied)).await;
     found.map_err(EngineError::io("read the relay log"))
@@ -143,7 +147,7 @@ pub(super) async fn follow_state(
         is_stopped: status.get("Slave_IO_Running") == "No"
             && status.get("Slave_SQL_Running") == "No"
             && errno("Last_SQL_Errno").is_none(),
-        caught_up: status.get("Gtid_IO_Pos") == applied(server).await?,
+        caught_up: is_same(&status.get("Gtid_IO_Pos"), &applied(server).await?),
         seconds: status.number("Seconds_Behind_Master"),
         trouble: errno("Last_SQL_Errno")
             .map(FollowerError::Applying)
@@ -171,19 +175,19 @@ impl SlaveStatus {
     }
 }
 
-/// A MariaDB server's GTID positions, as transaction counts.
+/// A MariaDB server's GTID positions.
 struct Positions {
     /// The position in the server's own binlog. A writer's data matches it.
-    logged: Option<u64>,
+    logged: String,
     /// The applier's recorded position. It is stale on a writer that once was a follower, and may lag the binlog after a crash
     /// during DDL.
-    noted: Option<u64>,
+    noted: String,
 }
 
 async fn positions(server: &RunningMysql) -> Result<Positions, EngineError> {
     let query = "SELECT @@GLOBAL.gtid_slave_pos, @@GLOBAL.gtid_binlog_pos";
     let rows = server.ask("query the follower's status", query).await?;
-    let of = |variable: &str| text(&rows, variable).as_deref().and_then(sequence);
+    let of = |variable: &str| text(&rows, variable).unwrap_or_default();
     Ok(Positions {
         logged: of("@@GLOBAL.gtid_binlog_pos"),
         noted: of("@@GLOBAL.gtid_slave_pos"),
@@ -195,9 +199,4 @@ async fn applied(server: &RunningMysql) -> Result<String, EngineError> {
     let query = "SELECT @@GLOBAL.gtid_slave_pos";
     let applied = server.ask("query the follower's status", query).await?;
     Ok(text(&applied, "@@GLOBAL.gtid_slave_pos").unwrap_or_default())
-}
-
-/// The number of transactions up to a MariaDB GTID position. That is its sequence number, since all servers log in one domain.
-pub(crate) fn sequence(position: &str) -> Option<u64> {
-    position.rsplit('-').next()?.parse().ok()
 }

@@ -11,6 +11,5 @@ pub use follower::{
     has_damaged_replication_files, keep_applying, resume_receiving, set_source, stand_alone,
 };
 pub(crate) use follower::{last_received, set_delay, text};
-pub(crate) use mariadb::sequence;
 pub(crate) use mysql::client_tls;
 pub(crate) use mysql::{executed_by, transactions};

@@ -16,6 +16,7 @@ use crate::REPLICATION_USER;
 use crate::admin::literal;
 use crate::error::mysql_error;
 use crate::running::RunningMysql;
+use crate::server::uuid;
 use crate::standby::NO_SUCH_THREAD;
 
 /// Timeout for querying the source's executed GTIDs.
@@ -55,9 +56,12 @@ pub(super) async fn set_source(server: &RunningMysql, source: &Source) -> Result
     server.run(FOLLOWING, &sql).await
 }
 
-/// The transactions that a server has and its source lacks.
+/// The transactions that a server has and its source lacks, but for a read replica's own.
 async fn more_than(server: &RunningMysql, source: &Source) -> Result<String, EngineError> {
-    let has = executed_by(source.address, &server.paths().client_tls()).await?;
+    let mut has = executed_by(source.address, &server.paths().client_tls()).await?;
+    for id in &source.own_ids {
+        has += &format!(",{}:1-{}", uuid(*id), i64::MAX - 1);
+    }
     let ask = format!(
         "SELECT GTID_SUBTRACT(@@GLOBAL.gtid_executed, {}) AS more",
         literal(&has)?

@@ -1,7 +1,7 @@
 //! Table-driven tests of which transactions a restore replays.
 
 use super::*;
-use crate::binlog::{FORMAT, MARIADB_GTID, MARIADB_PREVIOUS, event};
+use crate::binlog::{FORMAT, MARIADB_GTID, MARIADB_PREVIOUS, ONE_SEQUENCE, event};
 
 const ROWS: u8 = 23;
 

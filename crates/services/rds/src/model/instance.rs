@@ -42,6 +42,9 @@ pub struct Instance {
     /// Whether a user has paused this read replica, by `mysql.rds_stop_replication` or `pg_wal_replay_pause`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_replication_paused: bool,
+    /// Whether this read replica cannot follow its source, and is not copied afresh because it has writes of its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_replication_broken: bool,
     /// The seconds that this read replica of MySQL or MariaDB stays behind; none until it has run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replica_delay_s: Option<u64>,
@@ -238,6 +241,7 @@ impl Instance {
             status_detail: None,
             source: None,
             is_replication_paused: false,
+            is_replication_broken: false,
             replica_delay_s: None,
             topology: Topology {
                 epoch: quorate_base::Epoch::FIRST,

@@ -117,7 +117,13 @@ pub(super) const ADDED: [Added; 58] = [
 ];
 
 #[rustfmt::skip]
-pub(super) const OF_MYSQL: [Added; 2] = [
+pub(super) const OF_MYSQL: [Added; 8] = [
+    ("replicate_do_db", Reload, Text, "", "The only databases whose changes a read replica applies."),
+    ("replicate_do_table", Reload, Text, "", "The only tables whose changes a read replica applies."),
+    ("replicate_ignore_db", Reload, Text, "", "Databases whose changes a read replica skips."),
+    ("replicate_ignore_table", Reload, Text, "", "Tables whose changes a read replica skips."),
+    ("replicate_wild_do_table", Reload, Text, "", "Patterns of the only tables whose changes a read replica applies."),
+    ("replicate_wild_ignore_table", Reload, Text, "", "Patterns of tables whose changes a read replica skips."),
     ("character-set-client-handshake", Start, Bool, "1", "Uses the character set that a client asks for."),
     ("skip-character-set-client-handshake", Start, Bool, "0", "Ignores the character set that a client asks for."),
 ];

@@ -75,6 +75,11 @@ impl Member {
         let is_replica = facts.is_replica;
         if is_replica {
             server.allow_pausing().await?;
+            if assignment.instance().may_be_delayed() {
+                server
+                    .serve_as_read_replica(!self.data.reads_only())
+                    .await?;
+            }
             self.keep_archiving(assignment)?;
             self.keep_summing(assignment)?;
             // The engine may be paused for a snapshot, and not respond.
@@ -89,6 +94,13 @@ impl Member {
         self.storage_full = self.follower_lacks_space(facts);
         // Check for divergence after reading the state, so that a caught-up standby is never reported as ready unchecked.
         let renewal = self.reason_to_renew(assignment, server, is_replica).await?;
+        let failure = renewal
+            .map(str::to_owned)
+            .or(trouble(state).filter(|_| is_hopeless(state)));
+        let is_kept = is_replica
+            && self
+                .keeps_own_writes(assignment, server, failure.as_deref())
+                .await?;
         let differs = renewal.is_some();
         let mut takeover = self
             .watch_takeover(assignment, state.filter(|_| !is_replica))
@@ -101,7 +113,13 @@ impl Member {
             Some(state) if is_replica => state.wait(server).await?,
             _ => None,
         };
-        let renewal = renewal.map(|why| format!("it is copied afresh: {why}"));
+        let renewal = renewal.map(|why| {
+            if is_kept {
+                why.to_owned()
+            } else {
+                format!("it is copied afresh: {why}")
+            }
+        });
         self.send_report(MemberReport {
             engine: EngineState::Following,
             epoch: facts.own.epoch,
@@ -137,7 +155,7 @@ impl Member {
         keep_own_accounts(server, None).await?;
         // Retain the standby's unarchived binlogs: after a failover, archiving continues from them.
         keep_logs(server, self.log_needed_from(assignment)?).await?;
-        if is_paused {
+        if is_paused || is_kept {
             self.stream.started();
             return Ok(Progress::Steady);
         }
@@ -215,10 +233,7 @@ impl Member {
     ) -> Result<Progress, StepError> {
         let streaming = state.is_some_and(|state| state.streaming);
         let trouble = state.and_then(|state| state.trouble);
-        let is_hopeless = matches!(
-            trouble,
-            Some(FollowerError::Applying(_) | FollowerError::Receiving(NOT_THERE))
-        );
+        let is_hopeless = is_hopeless(state);
         let has_upstream = facts.upstream.is_some();
         if !is_hopeless
             && !streaming
@@ -289,6 +304,13 @@ impl Member {
             None => Source::new(upstream.address),
         };
         source.delay_s = self.keep_delay(assignment, server).await?;
+        if assignment.instance().may_be_delayed() {
+            source.own_ids = self.own_server_ids(assignment);
+            source.may_have_gaps = assignment
+                .source
+                .as_ref()
+                .is_some_and(|it| it.source.is_some());
+        }
         let Some(engine) = self.engine.as_mut() else {
             return Ok(true);
         };
@@ -411,6 +433,14 @@ impl Member {
 fn cannot_apply(state: Option<FollowState>) -> bool {
     let trouble = state.and_then(|state| state.trouble);
     matches!(trouble, Some(FollowerError::Applying(_)))
+}
+
+/// Whether connecting again cannot help the follower.
+fn is_hopeless(state: Option<FollowState>) -> bool {
+    matches!(
+        state.and_then(|state| state.trouble),
+        Some(FollowerError::Applying(_) | FollowerError::Receiving(NOT_THERE))
+    )
 }
 
 fn lag_ms(state: FollowState) -> Option<u64> {

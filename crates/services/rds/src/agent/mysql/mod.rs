@@ -7,6 +7,7 @@ mod follower;
 mod installs;
 mod instance;
 mod log_mirror;
+mod own_writes;
 mod seed;
 mod snapshot;
 mod standby;

@@ -146,9 +146,18 @@ impl InstanceEngine for Postgres {
         only: Option<&[PathBuf]>,
         bytes_per_s: u64,
     ) -> Result<Vec<BadPage>, StepError> {
-        let mut lost = member
-            .lost_since_checkpoint(assignment, ExtentCheck::Pages)
-            .await?;
+        let (data, control) = (
+            member.paths.data(),
+            member.tools(assignment)?.controldata().await?,
+        );
+        let mut lost = Vec::from_iter(
+            read_log(move || quorate_postgres::damaged_history(&data, &control)).await?,
+        );
+        if lost.is_empty() {
+            lost = member
+                .lost_since_checkpoint(assignment, ExtentCheck::Pages)
+                .await?;
+        }
         lost.retain(|bad| only.is_none_or(|only| only.contains(&bad.file)));
         if lost.is_empty() {
             lost = member.compare_pages(assignment, only, bytes_per_s).await?;

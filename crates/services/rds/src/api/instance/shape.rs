@@ -164,6 +164,7 @@ fn replication_status(fleet: &Fleet, instance: &Instance) -> Option<(bool, &'sta
         Status::Stopped | Status::Stopping => (false, "stopped"),
         Status::Failed | Status::StorageFull | Status::IncompatibleParameters => (false, "error"),
         _ if instance.is_replication_paused => (false, "stopped"),
+        _ if instance.is_replication_broken => (false, "error"),
         _ => (true, "replicating"),
     })
 }

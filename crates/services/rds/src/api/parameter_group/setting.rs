@@ -59,6 +59,8 @@ impl FamilySpecs {
             _ if name == "read_only" && value == "{TrueIfReplica}" => {
                 ignored("replicas are read-only without it")
             }
+            // Filters are in no option file, so their patterns may have backslashes.
+            _ if quorate_mysql::is_filter(name) => None,
             _ => {
                 value::check(self.program(), spec, value)?;
                 self.shortfall(name, value)

@@ -17,6 +17,8 @@ const TABLE: Table = &[
         "binlog_annotate_row_events", "binlog_cache_size", "binlog_commit_wait_*", "binlog_file_cache_size",
         "binlog_group_commit_sync_*", "binlog_row_image", "binlog_row_metadata", "binlog_rows_query_log_events",
         "binlog_stmt_cache_size", "binlog_transaction_dependency_*", "log_bin_trust_function_creators",
+        "replicate_do_db", "replicate_do_table", "replicate_ignore_db", "replicate_ignore_table", "replicate_wild_do_table",
+        "replicate_wild_ignore_table",
     ]),
     (Open, &[
         "character_set_collations", "ft_boolean_syntax", "init_connect", "innodb_ft_server_stopword_table",

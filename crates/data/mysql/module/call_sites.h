@@ -15,6 +15,7 @@ typedef struct
 	void *from;
 	void *to;
 	int sites;
+	int is_optional;
 } Redirect;
 
 typedef struct
@@ -78,7 +79,7 @@ static void redirect_opcode(Code code, int opcode, const unsigned char *stubs, R
 	}
 }
 
-/* False unless each function had a caller. No thread may be in those callers yet. */
+/* False unless each function that is not optional had a caller. No thread may be in those callers yet. */
 static int redirect_calls(Redirect *all, int count)
 {
 	Code code = {NULL, 0};
@@ -93,7 +94,7 @@ static int redirect_calls(Redirect *all, int count)
 	redirect_opcode(code, CALL, stubs, all, count);
 	redirect_opcode(code, JUMP, stubs, all, count);
 	for (int at = 0; at < count; at++)
-		if (all[at].sites == 0)
+		if (all[at].sites == 0 && !all[at].is_optional)
 			return 0;
 	return mprotect(code.start, code.bytes, PROT_READ | PROT_EXEC) == 0;
 }
