@@ -19,7 +19,7 @@ GROUP = {"DBParameterGroupName": "shared"}
 def site(make_region, request):
     site = open_site(make_region, request.param)
     api = site.rds.api
-    (offer,) = api.describe_db_engine_versions(Engine=site.engine.name, EngineVersion=site.version)["DBEngineVersions"]
+    offer, *_ = api.describe_db_engine_versions(Engine=site.engine.name, EngineVersion=site.version)["DBEngineVersions"]
     api.create_db_parameter_group(**GROUP, DBParameterGroupFamily=offer["DBParameterGroupFamily"], Description="all")
     site.create(**GROUP)
     for table in ("orders", "drafts", "tmp_a"):
