@@ -1,4 +1,4 @@
-"""The procedures that the last release made in the schema `mysql` are replaced, and whoever could call them still can."""
+"""The procedures that the last release made are replaced, and whoever could call them still can."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Read replicas of MySQL and MariaDB take replication filters and writes. No other copy does, although it has the same group."""
+"""Read replicas of MySQL and MariaDB take filters and writes. No other copy does, even with the same group."""
 
 import pytest
 
@@ -59,7 +59,7 @@ def reboot(site, database, **how):
 
 
 def order(site, *copies, also=()):
-    """Inserts a new number into these tables and then into `orders`, and returns it once the copies have applied all."""
+    """Inserts a new number into these tables and then into `orders`, and returns it once the copies have it."""
     number = site.shop.one("select coalesce(max(n), 0) + 1 from orders where n < 1000")
     for table in (*also, "orders"):
         site.shop.ask(f"insert into {table} values ({number})")

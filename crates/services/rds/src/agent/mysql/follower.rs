@@ -73,20 +73,8 @@ impl Member {
         self.note_address(assignment, server.config().await.listen)
             .await?;
         let is_replica = facts.is_replica;
-        if is_replica {
-            server.allow_pausing().await?;
-            if assignment.instance().may_be_delayed() {
-                server
-                    .serve_as_read_replica(!self.data.reads_only())
-                    .await?;
-            }
-            self.keep_archiving(assignment)?;
-            self.keep_summing(assignment)?;
-            // The engine may be paused for a snapshot, and not respond.
-            self.keep_snapshots(assignment).await?;
-            if self.taking.is_some() {
-                return Ok(Progress::Steady);
-            }
+        if is_replica && self.keep_replica_duties(assignment, server).await? {
+            return Ok(Progress::Steady);
         }
         let state = keep_applying(server).await?;
         let is_paused = is_replica && self.keep_pause(assignment, state).await?;
@@ -113,13 +101,8 @@ impl Member {
             Some(state) if is_replica => state.wait(server).await?,
             _ => None,
         };
-        let renewal = renewal.map(|why| {
-            if is_kept {
-                why.to_owned()
-            } else {
-                format!("it is copied afresh: {why}")
-            }
-        });
+        let remedy = if is_kept { "" } else { "it is copied afresh: " };
+        let renewal = renewal.map(|why| format!("{remedy}{why}"));
         self.send_report(MemberReport {
             engine: EngineState::Following,
             epoch: facts.own.epoch,
@@ -163,6 +146,24 @@ impl Member {
             return self.seed(assignment, upstream).await;
         }
         self.keep_receiving(assignment, facts, server, state).await
+    }
+
+    /// Gives a read replica what only those have, and backs it up. Returns true while its engine may be paused for a snapshot.
+    async fn keep_replica_duties(
+        &mut self,
+        assignment: &Assignment,
+        server: &RunningMysql,
+    ) -> Result<bool, StepError> {
+        server.allow_pausing().await?;
+        if assignment.instance().may_be_delayed() {
+            server
+                .serve_as_read_replica(!self.data.reads_only())
+                .await?;
+        }
+        self.keep_archiving(assignment)?;
+        self.keep_summing(assignment)?;
+        self.keep_snapshots(assignment).await?;
+        Ok(self.taking.is_some())
     }
 
     /// Keeps commits from relying on a standby whose applier has stopped. Returns true if that has given the copy up.
