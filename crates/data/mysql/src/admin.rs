@@ -18,10 +18,17 @@ use crate::flavour::Flavour;
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 const PACKET_BYTES_MAX: usize = 16 << 20;
 const IDLE_SECONDS_MAX: usize = 28_800;
+
 /// Turns off query logging for the administrator's session, whose statements may contain password hashes.
-const QUIET: &str = "SET SESSION sql_log_off = 1, SESSION slow_query_log = 0";
-/// On MySQL only the general log is turned off. The slow query log has no session switch, and gets no password hashes.
-const MYSQL_QUIET: &str = "SET SESSION sql_log_off = 1";
+pub(crate) fn quiet_session(flavour: Flavour) -> &'static str {
+    match flavour {
+        Flavour::Mariadb => "SET SESSION sql_log_off = 1, SESSION slow_query_log = 0",
+        // MySQL's slow query log has no session switch.
+        Flavour::Mysql => {
+            "SET SESSION sql_log_off = 1, SESSION min_examined_row_limit = 4294967295"
+        }
+    }
+}
 
 /// A statement that keeps the parameter group's values from changing what a session's statements do.
 pub(crate) fn plain_session(flavour: Flavour) -> String {
@@ -58,10 +65,7 @@ impl AdminConnection {
         socket: &std::path::Path,
         password: &str,
     ) -> AdminConnection {
-        let quiet = match flavour {
-            Flavour::Mariadb => QUIET,
-            Flavour::Mysql => MYSQL_QUIET,
-        };
+        let quiet = quiet_session(flavour);
         let socket = PathBuf::from(socket).to_string_lossy().into_owned();
         let options = OptsBuilder::default()
             .socket(Some(socket))

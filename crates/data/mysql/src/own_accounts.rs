@@ -6,6 +6,7 @@
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use mysql_async::{Row, Value};
 use quorate_engines::EngineError;
 
 use crate::accounts::{Bootstrap, make_certified, set_master_password};
@@ -61,22 +62,22 @@ impl AdminAccount {
         statements
     }
 
-    /// A query that returns a row as long as Quorate's administrator account still has its password and privileges.
+    /// A query for the account's password hash, as long as it has its privileges. The audit log shows queries, but not their rows.
     fn question(&self) -> String {
-        let is_complete = match self.flavour {
-            // Check that the account has all privileges. The lower 30 bits of `access` are those that every version has.
-            Flavour::Mariadb => format!(
-                "mysql.global_priv WHERE JSON_VALUE(Priv, '$.authentication_string') = '{}' \
-                 AND ~CAST(JSON_VALUE(Priv, '$.access') AS UNSIGNED) & 1073741823 = 0 \
-                 AND NOT COALESCE(JSON_CONTAINS(Priv, 'true', '$.account_locked'), 0)",
-                self.hash
-            ),
-            Flavour::Mysql => format!(
-                "mysql.user WHERE authentication_string = '{}' AND Super_priv = 'Y'",
-                self.hash
-            ),
+        let hash_if_complete = match self.flavour {
+            // The lower 30 bits of `access` are the privileges that every version has.
+            Flavour::Mariadb => {
+                "JSON_VALUE(Priv, '$.authentication_string') FROM mysql.global_priv \
+                 WHERE ~CAST(JSON_VALUE(Priv, '$.access') AS UNSIGNED) & 1073741823 = 0 \
+                 AND NOT COALESCE(JSON_CONTAINS(Priv, 'true', '$.account_locked'), 0)"
+            }
+            Flavour::Mysql => "authentication_string FROM mysql.user WHERE Super_priv = 'Y'",
         };
-        format!("SELECT 1 FROM {is_complete} AND User = '{ADMIN_USER}' AND Host = 'localhost'")
+        format!("SELECT {hash_if_complete} AND User = '{ADMIN_USER}' AND Host = 'localhost'")
+    }
+
+    fn has_own_hash(&self, row: &Row) -> bool {
+        matches!(row.as_ref(0), Some(Value::Bytes(hash)) if hash == self.hash.as_bytes())
     }
 }
 
@@ -110,7 +111,7 @@ impl AccountWatch {
             Err(error) if error.mysql_code() == Some(NO_SUCH_TABLE) => false,
             // Another session holds a lock on the table.
             Err(error) if error.mysql_code() == Some(LOCK_WAIT_TIMEOUT) => return Ok(false),
-            rows => !rows?.is_empty(),
+            rows => rows?.iter().any(|row| self.account.has_own_hash(row)),
         };
         let mut since = self.lost_since.lock().expect("no holder panics");
         *since = (!is_there).then(|| since.unwrap_or_else(Instant::now));

@@ -7,7 +7,7 @@ use quorate_engines::guard::{GuardProgram, Signal};
 use quorate_engines::{EngineAccount, EngineError, EngineProcess, Launch, Limits, MountView};
 
 use crate::additions::Additions;
-use crate::admin::plain_session;
+use crate::admin::{plain_session, quiet_session};
 use crate::config::{EVENT_SCHEDULER, MysqlConfig};
 use crate::flavour::Flavour;
 use crate::install::MysqlInstall;
@@ -209,7 +209,8 @@ fn first_statements(
     lacks_memory_rows: bool,
 ) -> String {
     let mut statements = format!(
-        "{UNLOGGED};\n{};\n{};\n",
+        "{UNLOGGED};\n{};\n{};\n{};\n",
+        quiet_session(flavour),
         plain_session(flavour),
         admin.statements().join(";\n")
     );

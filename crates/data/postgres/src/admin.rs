@@ -18,6 +18,11 @@ const STATEMENT_TIMEOUT_MS: u32 = 10_000;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The database to connect to until the administrator's own has been created.
 const FIRST_DATABASE: &str = "postgres";
+/// Turns off whatever records a statement's text: the administrator's may contain password verifiers. `pgaudit` redacts those.
+const QUIET: &str = "-c log_statement=none -c log_min_error_statement=panic \
+    -c log_min_duration_statement=-1 -c log_min_duration_sample=-1 -c log_transaction_sample_rate=0 \
+    -c debug_print_parse=off -c debug_print_rewritten=off -c debug_print_plan=off \
+    -c pg_stat_statements.track_utility=off";
 
 /// Opens Quorate's administrator connections to a server, and caches one of them.
 #[derive(Debug)]
@@ -91,11 +96,9 @@ impl AdminConnections {
             Commits::Local => "local",
             Commits::Synchronous => "on",
         };
-        // Disable statement logging, since statements may contain password verifiers. Also fix `search_path`, which users'
-        // databases may override.
+        // Fix `search_path` and others, which users' databases may override.
         let options = format!(
-            "-c statement_timeout={STATEMENT_TIMEOUT_MS} -c synchronous_commit={commits} \
-             -c log_statement=none -c log_min_duration_statement=-1 -c log_min_error_statement=panic \
+            "-c statement_timeout={STATEMENT_TIMEOUT_MS} -c synchronous_commit={commits} {QUIET} \
              -c default_transaction_read_only=off -c lock_timeout=5000 -c search_path=pg_catalog \
              -c default_transaction_isolation=read\\ committed -c exit_on_error=off -c idle_session_timeout=0 \
              -c standard_conforming_strings=on"

@@ -8,7 +8,7 @@
  * The server has no hooks for that, so its calls of six functions are redirected. A program that does not fit ends as it loads this
  * file, which a node tries before it gives the plugin to a server with data.
  *
- * As the plugin that no user can remove, it also holds `stopwords.h`.
+ * As the plugin that no user can remove, it also holds `stopwords.h`, and keeps replicated statements out of the general log.
  */
 #define _GNU_SOURCE
 #include <stdbool.h>
@@ -210,6 +210,15 @@ static bool grant(THD *thd, const char *database, void *users, unsigned long acc
 	return next_grant(thd, database, users, access, revokes, is_proxy, dynamic, is_all, as);
 }
 
+extern int is_replicating(const THD *thd) __asm__("_Z16thd_slave_threadPK3THD");
+static bool (*next_log_general)(void *logger, THD *thd, int command, const char *text, size_t length);
+
+/* Replicated statements contain password hashes. MariaDB has `log_disabled_statements` for this. */
+static bool log_general(void *logger, THD *thd, int command, const char *text, size_t length)
+{
+	return !is_replicating(thd) && next_log_general(logger, thd, command, text, length);
+}
+
 static int interface;
 static Redirect of_log;
 
@@ -221,8 +230,10 @@ __attribute__((constructor)) static void fit_to_server(void)
 	next_grant = dlsym(RTLD_DEFAULT, GRANT_WITH("j"));
 	if (!next_grant)
 		next_grant = dlsym(RTLD_DEFAULT, GRANT_WITH("m"));
+	next_log_general = dlsym(RTLD_DEFAULT, "_ZN12Query_logger17general_log_writeEP3THD19enum_server_commandPKcm");
 	Redirect all[] = {
 		redirect_of_log(),
+		{next_log_general, log_general, .is_optional = true},
 		{next_has_grant, has_grant, 0}, {next_take_roles, take_roles, 0}, {next_take_definer, take_definer, 0},
 		{next_log_in, log_in, 0}, {next_execute, execute, 0}, {next_grant, grant, 0},
 	};
