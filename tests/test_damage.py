@@ -164,11 +164,12 @@ def test_a_table_whose_file_goes_back_is_found_before_the_start(region, rds, sho
     assert_both_copies_have_all(database)
 
 
-def test_a_file_that_no_backup_could_read_is_found(region, rds, shop):
+def test_a_file_that_no_backup_could_read_is_mended(shop):
     database = shop()
-    next(data_of(database, "primary").glob("global/*_vm")).chmod(0)
-    assert "_vm" in region.run("scrub", database.identifier, check=False).stdout
-    wait_rebuilt(database)
+    file = next(data_of(database, "primary").glob("global/*_vm"))
+    file.chmod(0)
+    scrub_cleanly(database)
+    assert file.stat().st_mode & 0o777 == 0o600
 
 
 def test_a_client_that_meets_a_bad_page_has_it_mended(region, rds, shop):

@@ -93,6 +93,16 @@ def test_a_bad_page_of_a_map_holds_up_neither_a_replica_nor_a_snapshot(rds, whol
         rds.delete(name)
 
 
+def test_files_that_the_engine_may_not_read_do_not_hold_up_a_replica(rds, whole):
+    shop = make_shop(rds, "shut", MultiAZ=False)
+    data_of(shop, "primary").joinpath("base/1/PG_VERSION").chmod(0)
+    os.chown(data_of(shop, "primary") / "base/1/pg_filenode.map", os.getuid(), os.getgid())
+    type(shop)(shop.region, rds.replica("shut-reads", "shut")).wait("select count(*) from sales", ROWS)
+    scrub_cleanly(shop)
+    for name in ("shut-reads", "shut"):
+        rds.delete(name)
+
+
 def test_a_scrub_finds_damage_in_the_grants_of_mariadb(region, rds, whole):
     shop = make_shop(rds, "grants", "mariadb")
     scrub_cleanly(shop)

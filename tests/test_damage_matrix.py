@@ -32,6 +32,7 @@ ROUNDS = {
         "cache leader data/appendonlydir/appendonly.aof.N.incr.aof unreadable cold",
     ),
     "metadata": ("follower", "mariadb follower data/master.info unreadable cold"),
+    "source": ("leader", "postgres follower data/global/N_vm unreadable cold"),
     "grants": (None, "mariadb leader data/mysql/tables_priv.MAD zeroed cold"),
     "followers": (
         None,

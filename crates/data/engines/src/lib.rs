@@ -14,6 +14,7 @@ mod cutover;
 mod discover_cache;
 pub mod durable;
 mod error;
+mod file_access;
 mod folder;
 pub mod fscrypt;
 pub mod guard;

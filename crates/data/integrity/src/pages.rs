@@ -6,7 +6,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use nix::libc::{EINVAL, EIO, O_DIRECT, O_NOFOLLOW, S_IRUSR};
+use nix::libc::{EINVAL, EIO, O_DIRECT, O_NOFOLLOW};
 use serde::{Deserialize, Serialize};
 
 const CHUNK_BYTES: usize = 1 << 20;
@@ -151,10 +151,6 @@ impl Scrubber<'_> {
         began: Instant,
         report: &mut ScrubReport,
     ) -> io::Result<Option<(u64, PageFault)>> {
-        // The agent may read what its engine may not.
-        if file.metadata()?.mode() & S_IRUSR == 0 {
-            return Ok(Some((0, PageFault::Checksum)));
-        }
         let page_bytes = self.format.page_bytes();
         let (mut page, mut rereads, mut check, mut pages_min) = (0, 0, None, 0);
         loop {

@@ -34,6 +34,8 @@ const URGENT_BYTES_PER_S: u64 = 256 << 20;
 /// No routine scrub begins this soon after an engine's start.
 const QUIET_AFTER_START: Duration = Duration::from_secs(600);
 const POLL_EVERY: Duration = Duration::from_secs(1);
+/// A scrub mends files in place before it reads them all.
+const MENDS_WITHIN: Duration = Duration::from_secs(10);
 /// The pause while a damaged copy cannot be replaced, or after a scrub has failed.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// Damaged files are read again this much later for each second that it took.
@@ -82,6 +84,19 @@ pub(super) async fn is_intact(host: &Arc<AgentHost>, id: &str) -> Result<bool, S
         member.paths.ask_for(Request::Scrub, &host.account)?;
     }
     Ok(is_intact)
+}
+
+/// Whether a backup tool's message suggests that it has failed on a file of the copy that it read.
+pub(super) fn points_to_damage(error: &impl std::fmt::Display) -> bool {
+    let text = error.to_string().to_lowercase();
+    [
+        "checksum",
+        "corrupt",
+        "permission denied",
+        "input/output error",
+    ]
+    .iter()
+    .any(|sign| text.contains(sign))
 }
 
 /// A node's warning about a damaged copy, which ends with its engine.
@@ -301,7 +316,7 @@ impl Member {
             return Ok(ScrubReport::default());
         };
         let (data, named, wanted) = (self.paths.data(), only.clone(), Arc::new(()));
-        let is_wanted = Arc::downgrade(&wanted);
+        let (is_wanted, account) = (Arc::downgrade(&wanted), self.host.account.clone());
         let report = blocking(move || {
             let scrubber = Scrubber {
                 format,
@@ -309,10 +324,13 @@ impl Member {
                 bytes_per_s,
                 is_cancelled: &|| is_wanted.strong_count() == 0,
             };
-            if named.is_none()
-                && let cleared @ 1.. = format.clear_bad_hints(&data)?
-            {
-                tracing::warn!(data = %data.display(), cleared, "damaged pages of hints were cleared");
+            if named.is_none() {
+                if let files @ 1.. = account.restore_access(&data)? {
+                    tracing::warn!(data = %data.display(), files, "files got their mode or owner back");
+                }
+                if let cleared @ 1.. = format.clear_bad_hints(&data)? {
+                    tracing::warn!(data = %data.display(), cleared, "damaged pages of hints were cleared");
+                }
             }
             let mut files = format.files(&data)?;
             files.retain(|file| named.as_ref().is_none_or(|only| only.contains(file)));
@@ -342,8 +360,26 @@ impl Member {
         self.paths.ask_for(Request::Scrub, &self.host.account)
     }
 
+    /// Waits a while for a scrub that was asked for. It may mend what a backup has failed on, and a backup has few attempts.
+    pub(super) async fn let_scrub_mend(&self) {
+        let until = Instant::now() + MENDS_WITHIN;
+        while self.paths.is_asked_for(Request::Scrub) && Instant::now() < until {
+            sleep(POLL_EVERY / 10).await;
+        }
+    }
+
+    /// Has the source of a fresh copy scrubbed, if its files may be why that has failed.
+    pub(super) fn suspect_source(&self, assignment: &Assignment, error: &StepError) {
+        if let Some((node, id)) = self
+            .other_copy(assignment)
+            .filter(|_| points_to_damage(error))
+        {
+            self.ask_for_scrub(node, id);
+        }
+    }
+
     /// Has a node scrub its copy of an instance, and does not wait for that.
-    pub(super) fn ask_for_scrub(&self, node: NodeId, id: String) {
+    fn ask_for_scrub(&self, node: NodeId, id: String) {
         let (host, question) = (self.host.clone(), (id, CopyOrder::Scrub));
         tokio::spawn(async move {
             let answer = host.call::<_, CopyState>(&node, COPY_METHOD, &question, CALL_TIMEOUT);

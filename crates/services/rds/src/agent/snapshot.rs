@@ -51,10 +51,8 @@ pub(crate) enum SnapshotError {
 impl SnapshotError {
     /// Whether the engine's tool, or our own check, has met a bad page.
     fn names_damage(&self) -> bool {
-        let text = self.to_string().to_lowercase();
         matches!(self, SnapshotError::Damaged(_))
-            || (matches!(self, SnapshotError::Engine(_))
-                && (text.contains("checksum") || text.contains("corrupt")))
+            || (matches!(self, SnapshotError::Engine(_)) && super::scrub::points_to_damage(self))
     }
 }
 
@@ -189,6 +187,7 @@ impl Member {
         let own = Member::new(self.host.clone(), &self.resource_id, self.paths.clone());
         Ok(tokio::spawn(async move {
             let taken = async {
+                own.let_scrub_mend().await;
                 own.refuse_damage(is_last).await?;
                 source.take(&attempt).await
             };

@@ -53,7 +53,8 @@ impl Member {
             MemberStep::Copy(upstream) => {
                 self.report_lost_copy(assignment).await?;
                 self.refuse_bad_source(assignment).await?;
-                return engine.copy(self, assignment, &upstream).await;
+                let copied = engine.copy(self, assignment, &upstream).await;
+                return copied.inspect_err(|error| self.suspect_source(assignment, error));
             }
             MemberStep::Turn(upstream) => {
                 self.mark(assignment, &upstream.lineage, MemberRole::Standby)?;

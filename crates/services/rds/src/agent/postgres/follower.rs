@@ -205,6 +205,7 @@ impl Member {
     /// Records that a new base backup for this follower failed. The engine keeps serving its existing data.
     pub(super) fn note_no_copy(&mut self, assignment: &Assignment, error: &StepError) {
         tracing::warn!(instance = %assignment.id(), %error, "a fresh copy could not be made");
+        self.suspect_source(assignment, error);
         self.tries.failed(error);
     }
 

@@ -88,12 +88,6 @@ impl Member {
             });
             if let Err(e) = made {
                 self.discard_fresh()?;
-                if e.to_string().contains("checksum")
-                    && let Some((node, id)) =
-                        self.assignment().ok().and_then(|it| self.other_copy(&it))
-                {
-                    self.ask_for_scrub(node, id);
-                }
                 return Err(e);
             }
             fresh.whole = true;
