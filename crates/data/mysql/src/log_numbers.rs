@@ -7,7 +7,7 @@
 use std::fs::File;
 
 use quorate_base::{Epoch, ZoneName};
-use quorate_engines::EngineError;
+use quorate_engines::{EngineAccount, EngineError};
 
 use crate::binlog::{log_files, number_of};
 use crate::paths::MysqlPaths;
@@ -24,6 +24,7 @@ const NUMBER_MAX: u64 = 2_000_000_000;
 /// [`EngineError::Io`].
 pub fn number_log_apart(
     paths: &MysqlPaths,
+    account: &EngineAccount,
     epoch: Epoch,
     zone: &ZoneName,
 ) -> Result<(), EngineError> {
@@ -33,7 +34,9 @@ pub fn number_log_apart(
         let number = decide_number(last, epoch, zone.letter());
         // Create an empty binlog file: a server continues from the highest number in its folder, even if its index does not list
         // that file.
-        File::create(data.join(format!("binlog.{number:06}")))?;
+        let empty = data.join(format!("binlog.{number:06}"));
+        File::create(&empty)?;
+        account.chown(&empty)?;
         File::open(&data)?.sync_all()
     };
     numbered().map_err(EngineError::io("number the binary log of a copy"))

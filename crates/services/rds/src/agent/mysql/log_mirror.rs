@@ -170,7 +170,7 @@ impl Member {
         // primary has.
         let epoch = assignment.instance().topology.epoch;
         let zone = self.host.config.node.zone();
-        number_log_apart(server.paths(), epoch, &zone)?;
+        number_log_apart(server.paths(), &self.host.account, epoch, &zone)?;
         self.mirroring.has_taken_over = true;
         Ok(())
     }

@@ -107,7 +107,8 @@ impl Member {
             MemberRole::Replica
         } else {
             let paths = MysqlPaths::new(place.root(), &self.host.account)?;
-            number_log_apart(&paths, from.lineage.epoch, &self.host.config.node.zone())?;
+            let zone = self.host.config.node.zone();
+            number_log_apart(&paths, &self.host.account, from.lineage.epoch, &zone)?;
             MemberRole::Standby
         };
         if !replaces {
