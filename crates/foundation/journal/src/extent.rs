@@ -13,10 +13,11 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::damage::damaged;
 use crate::inspection::{journal, journals};
+use crate::manifests::{CURRENT, check_manifest};
 use crate::needed::Needed;
 
 const NAME: &str = "extent";
@@ -109,13 +110,29 @@ pub(crate) fn check_extent(folder: &Path, synced_below: u64) -> io::Result<()> {
         }
         _ => None,
     };
-    lacking.map_or(Ok(()), |number| {
-        let path = journal(folder, number);
-        Err(damaged(format!(
-            "the journal {} is gone or cut short",
-            path.display()
-        )))
-    })
+    lacking.map_or(Ok(()), |number| Err(lost_journal(&journal(folder, number))))
+}
+
+/// Checks that the journal of an open database is as long as at its last sync.
+pub(crate) fn check_length(folder: &Path) -> io::Result<()> {
+    let extent = read_if_there(&folder.join(NAME))?.and_then(|bytes| Extent::decode(&bytes));
+    let Some(extent) = extent else {
+        return Ok(());
+    };
+    let path = journal(folder, extent.journal);
+    let length = path.metadata().ok().map(|found| found.len());
+    // fjall deletes a journal only after it has begun the next.
+    if length < Some(extent.journal_bytes) && journals(folder)?.last() <= Some(&extent.journal) {
+        return Err(lost_journal(&path));
+    }
+    Ok(())
+}
+
+fn lost_journal(path: &Path) -> io::Error {
+    damaged(format!(
+        "the journal {} is gone or cut short",
+        path.display()
+    ))
 }
 
 /// Whether the keyspace's list of SSTables still has the version in `needed`. If so, nothing was flushed since, and fjall cannot
@@ -130,24 +147,10 @@ fn complete_keyspaces(folder: &Path) -> io::Result<u64> {
     let mut count = 0;
     for entry in std::fs::read_dir(folder.join("keyspaces"))? {
         let keyspace = entry?.path();
-        if !keyspace.is_dir() {
-            continue;
+        if keyspace.is_dir() && keyspace.join(CURRENT).try_exists()? {
+            check_manifest(&keyspace)?;
+            count += 1;
         }
-        let Some(current) = read_if_there(&keyspace.join("current"))? else {
-            continue;
-        };
-        let wrong = || {
-            damaged(format!(
-                "the list of tables in {} is damaged",
-                keyspace.display()
-            ))
-        };
-        let (version, sum) = current.split_first_chunk().ok_or_else(wrong)?;
-        let list = read_if_there(&keyspace.join(format!("v{}", u64::from_le_bytes(*version))))?;
-        if !list.is_some_and(|list| sum.starts_with(&xxh3_128(&list).to_le_bytes())) {
-            return Err(wrong());
-        }
-        count += 1;
     }
     Ok(count)
 }

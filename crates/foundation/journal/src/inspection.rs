@@ -20,7 +20,7 @@ use crate::rewrite::rewrite;
 
 const SUFFIX: &str = ".jnl";
 /// The file that fjall writes last when it makes a database.
-const VERSION: &str = "version";
+pub(crate) const VERSION: &str = "version";
 const LOCK: &str = "lock";
 
 /// The numbers of the journals in a folder, ascending.

@@ -14,6 +14,7 @@ pub mod encrypted;
 mod erase;
 mod extent;
 mod inspection;
+mod manifests;
 mod mark;
 mod needed;
 mod rewrite;

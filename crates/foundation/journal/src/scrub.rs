@@ -11,7 +11,9 @@ use fjall::{AbstractTree, KeyspaceCreateOptions};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::damage::{damage_of, damaged};
+use crate::extent::check_length;
 use crate::inspection::check_journals;
+use crate::manifests::{check_format, check_manifest, check_meta_keyspace};
 
 const CHUNK_BYTES: usize = 1 << 20;
 /// The pause after each full chunk, which throttles a scrub to below 100 MB/s.
@@ -32,7 +34,7 @@ pub(crate) fn register(folder: &Path, db: &Arc<fjall::Database>) {
     open.insert(folder.to_owned(), Arc::downgrade(db));
 }
 
-/// Compares the tables and journals of the database that is open in `folder`, if one is, with their checksums. Returns the damage
+/// Compares the manifests, tables and journals of the database that is open in `folder`, if one is, with their checksums. Returns the damage
 /// that it finds. Blocks.
 ///
 /// # Errors
@@ -41,15 +43,24 @@ pub fn scrub(folder: &Path) -> fjall::Result<Option<String>> {
     let Some(db) = open().get(folder).and_then(Weak::upgrade) else {
         return Ok(None);
     };
-    match check_tables(&db).and_then(|()| Ok(check_journals(folder)?)) {
+    match check_files(&db, folder) {
         Ok(()) => Ok(None),
         Err(error) => damage_of(&error).map(Some).ok_or(error),
     }
 }
 
+fn check_files(db: &fjall::Database, folder: &Path) -> fjall::Result<()> {
+    check_format(folder)?;
+    check_meta_keyspace(folder)?;
+    check_tables(db)?;
+    check_length(folder)?;
+    Ok(check_journals(folder)?)
+}
+
 fn check_tables(db: &fjall::Database) -> fjall::Result<()> {
     for name in db.list_keyspace_names() {
         let keyspace = db.keyspace(&name, KeyspaceCreateOptions::default)?;
+        check_manifest(keyspace.path())?;
         // Holding a table's handle keeps its file on disk, even if it is compacted meanwhile.
         let tables: Vec<_> = keyspace
             .tree

@@ -110,6 +110,37 @@ fn a_damaged_file_never_gives_wrong_rows() {
 }
 
 #[test]
+fn a_database_whose_scrub_is_clean_opens_again() {
+    let folder = tempfile::tempdir().unwrap();
+    let (whole, harmed) = (folder.path().join("whole"), folder.path().join("harmed"));
+    let right = write(&whole);
+    // An opening removes the manifests that are outdated.
+    drop(open(&whole).unwrap());
+    let mut missed = Vec::new();
+    for (file, seed) in files(&whole)
+        .iter()
+        .flat_map(|file| (0..6).map(move |seed| (file, seed)))
+    {
+        let copied = Command::new("cp")
+            .arg("-r")
+            .args([&whole, &harmed])
+            .status();
+        assert!(copied.unwrap().success());
+        let (name, db) = (file.strip_prefix(&whole).unwrap(), open(&harmed).unwrap());
+        db.sync().unwrap();
+        harm(&harmed.join(name), seed);
+        let is_clean = scrub(&harmed).unwrap().is_none();
+        drop(db);
+        let found = open(&harmed).and_then(|db| rows(&db)).ok();
+        if is_clean && found.as_ref() != Some(&right) {
+            missed.push(format!("{}, seed {seed}", name.display()));
+        }
+        std::fs::remove_dir_all(&harmed).unwrap();
+    }
+    assert_eq!(missed, [""; 0]);
+}
+
+#[test]
 fn an_older_journal_may_go_only_once_its_rows_are_in_tables() {
     for is_flushed in [false, true] {
         let folder = tempfile::tempdir().unwrap();
