@@ -270,6 +270,7 @@ def test_a_replica_whose_source_lost_its_log_is_copied_afresh(region, rds):
     source.wait("show max_slot_wal_keep_size", "1GB")
     region.zone("start", "us-east-1b")
     replica.wait("select count(*) from stock", 1_800_000, within=90)
+    rds.wait_event("behind", "A copy is rebuilt")
     for name in ("behind", "trimmed"):
         rds.delete(name)
 

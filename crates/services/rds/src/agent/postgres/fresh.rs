@@ -18,8 +18,7 @@ use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::decide::member::{Lineage, UpstreamFacts};
 use crate::decide::stream::FreshCopy;
-use crate::model::EventCategory;
-use crate::model::Instance;
+use crate::model::{EventCategory, Instance, Role};
 
 /// The minimum and maximum backoff after a failed base backup, while the follower's engine runs on its existing data.
 const REST_MIN: Duration = Duration::from_secs(3);
@@ -183,8 +182,10 @@ impl Member {
                 .marker()
                 .exists()
                 .then_some((message.as_str(), EventCategory::Recovery));
+            // A read replica's record does not change.
+            let insists = event.is_some() && role == Some(Role::Primary) && !self.is_loss_reported;
             assignment
-                .change(&self.host, event, |instance| {
+                .write(&self.host, event, insists, |instance| {
                     let topology = &mut instance.topology;
                     topology.begin_incarnation(&node, present, UnixMillis::now());
                 })
