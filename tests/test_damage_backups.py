@@ -170,17 +170,27 @@ def test_a_final_snapshot_comes_from_the_intact_copy(region, rds, role):
     scrub_cleanly(database)
     os.truncate(table_file(database, role), 8192)
 
-    def delete(snapshot):
-        rds.wait_available(database.identifier)
-        rds.api.delete_db_instance(DBInstanceIdentifier=database.identifier, FinalDBSnapshotIdentifier=snapshot)
+    name = database.identifier
 
-    if role == "primary":
-        delete("refused")
-        rds.wait_event(database.identifier, "is not deleted")
+    def is_deleted_with(snapshot):
+        def has_ended():
+            return name not in rds.identifiers() or any("is not deleted" in event for event in rds.events(name))
+
+        rds.wait_available(name)
+        rds.api.delete_db_instance(DBInstanceIdentifier=name, FinalDBSnapshotIdentifier=snapshot)
+        until(has_ended, 120, "the deletion has ended")
+        return name not in rds.identifiers()
+
+    final = f"final-{role}"
+    # A damaged primary refuses, unless its standby leads before the snapshot's last attempt.
+    if not is_deleted_with(final):
+        assert role == "primary"
         wait_rebuilt(database)
-    delete(f"final-{role}")
-    rds.wait_deleted(database.identifier)
-    assert rows_in_snapshot(rds, database, f"final-{role}") == ROWS
+        rds.wait_available(name)
+        final = "final-again"
+        rds.api.delete_db_instance(DBInstanceIdentifier=name, FinalDBSnapshotIdentifier=final)
+        rds.wait_deleted(name)
+    assert rows_in_snapshot(rds, database, final) == ROWS
 
 
 @pytest.mark.parametrize(("engine", "log"), [("postgres", "pg_wal/0*"), ("mariadb", "binlog.0*")])
