@@ -207,7 +207,9 @@ def test_ten_instances_on_three_hosts_keep_their_histories_and_thirty_subscriber
         pi = client(region, "pi")
 
         def statements(name):
-            found = pi.describe_dimension_keys(**lately(shops[name], 900), **LOAD, GroupBy={"Group": "db.sql"})
+            # Autovacuum counts as load too, and a sample may catch it.
+            clients = {"GroupBy": {"Group": "db.sql"}, "Filter": {"db.session_type.name": "client backend"}}
+            found = pi.describe_dimension_keys(**lately(shops[name], 900), **LOAD, **clients)
             return {it["Dimensions"]["db.sql.statement"].split()[-1] for it in found["Keys"]}
 
         def sample(word):
