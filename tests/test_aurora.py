@@ -28,7 +28,9 @@ def clusters(region):
 def books(clusters):
     """A cluster of two instances that lives through every test of this file."""
     clusters.create(NAME, members=2)
-    return clusters.database(NAME)
+    database = clusters.database(NAME)
+    database.ask("create table seen as select 0 as n")
+    return database
 
 
 @pytest.fixture
@@ -46,9 +48,8 @@ def test_the_endpoints_lead_to_the_writer_and_to_the_reader(clusters, books):
     assert books.one("select pg_is_in_recovery()") is False
     reader = clusters.database(NAME, reader=True)
     reader.wait("select pg_is_in_recovery()", True)
-    books.ask("create table seen (n int primary key)")
     books.ask("insert into seen values (1)")
-    reader.wait("select count(*) from seen", 1)
+    reader.wait("select count(*) from seen", 2)
     zones = {clusters.zone(instance) for instance in (f"{NAME}-1", f"{NAME}-2")}
     assert len(zones) == 2
 
