@@ -56,6 +56,11 @@ fn has_restarted(cluster: &Cluster) -> bool {
     })
 }
 
+fn has_failed_writer(cluster: &Cluster) -> bool {
+    let writer = cluster.writer_member();
+    writer.is_some_and(|writer| writer.state == MemberState::Failed)
+}
+
 /// Decides the cluster's next status, if it changes. `placed` says whether its volume has been placed on nodes.
 #[must_use]
 pub fn decide_cluster_status(
@@ -116,6 +121,19 @@ pub fn decide_cluster_status(
         ),
         ClusterStatus::Starting if serves || cluster.members.is_empty() => {
             moved(available, "DB cluster started", EventCategory::Notification)
+        }
+        // In these statuses, the calls that could mend the writer are refused. The writer's own status shows its failure.
+        ClusterStatus::Starting
+        | ClusterStatus::Promoting
+        | ClusterStatus::ResettingMasterCredentials
+        | ClusterStatus::Upgrading
+            if has_failed_writer(cluster) && cluster.upgrades.present.is_none() =>
+        {
+            let message = format!(
+                "The DB cluster cannot finish {}: its writer cannot be brought up. The change takes effect when a writer runs",
+                cluster.status.as_str().replace('-', " ")
+            );
+            moved(available, &message, EventCategory::Failure)
         }
         _ => None,
     }
@@ -211,6 +229,28 @@ mod tests {
         assert_eq!(next(&cluster), Some(ClusterStatus::Available));
         cluster.desired = Desired::Deleted;
         assert_eq!(next(&cluster), None);
+    }
+
+    #[test]
+    fn no_change_waits_for_a_writer_that_does_not_start() {
+        use ClusterStatus::{
+            FailingOver, Modifying, Promoting, Renaming, ResettingMasterCredentials, Starting,
+            Upgrading,
+        };
+        for status in [
+            FailingOver,
+            Modifying,
+            Promoting,
+            Renaming,
+            ResettingMasterCredentials,
+            Starting,
+            Upgrading,
+        ] {
+            let mut cluster = cluster(1);
+            (cluster.status, cluster.serving, cluster.credentials_applied) = (status, None, None);
+            cluster.members.get_mut("m1").unwrap().state = MemberState::Failed;
+            assert_eq!(next(&cluster), Some(ClusterStatus::Available), "{status}");
+        }
     }
 
     #[test]

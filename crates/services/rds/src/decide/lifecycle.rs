@@ -91,6 +91,8 @@ pub fn decide_status(instance: &Instance, facts: StatusFacts) -> Option<StatusMo
         | Status::Starting
         | Status::Rebooting
         | Status::Modifying
+        | Status::Renaming
+        | Status::ResettingMasterCredentials
         | Status::Upgrading
             if primary_failed =>
         {

@@ -212,10 +212,18 @@ impl Instance {
         self.source.is_some() && self.access.is_open()
     }
 
-    /// Whether a modification waits for a standby. That may never be built, so the user can still turn Multi-AZ off.
+    /// Whether a change waits for a standby. That may never be built, so the user can still take a snapshot or turn Multi-AZ off.
     #[must_use]
     pub fn awaits_standby(&self) -> bool {
-        self.status == Status::Modifying
+        let is_changing = matches!(
+            self.status,
+            Status::Modifying
+                | Status::Renaming
+                | Status::ResettingMasterCredentials
+                | Status::Upgrading
+        );
+        is_changing
+            && self.upgrade.is_none()
             && self.settings.multi_az
             && self.topology.is_serving()
             && !self.topology.in_sync

@@ -26,7 +26,9 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         let fleet = Fleet::read(context).await?;
         let stored = fleet.find(context, instance)?;
         let (id, snapshot, txn) = intent(context, stored, (NAME, name), &tags).await?;
-        require_available(stored)?;
+        if !stored.record.awaits_standby() {
+            require_available(stored)?;
+        }
         let txn = txn.hold(stored);
         context.commit(txn).await?;
         Ok(vec![shape::snapshot(context, &id, &snapshot)])

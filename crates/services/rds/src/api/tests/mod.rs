@@ -13,4 +13,5 @@ mod snapshots;
 mod tokens;
 mod unavailable;
 mod upgrades;
+mod way_out;
 pub(crate) mod world;
