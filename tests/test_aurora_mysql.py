@@ -38,7 +38,10 @@ def region(clusters):
 def pages(clusters):
     """A cluster of two instances that lives through every test of this file."""
     clusters.create(NAME, members=2)
-    return clusters.database(NAME)
+    database = clusters.database(NAME)
+    database.ask("create table seen (n int primary key)")
+    database.ask("insert into seen values (1)")
+    return database
 
 
 @pytest.fixture
@@ -57,8 +60,6 @@ def test_rows_go_in_at_the_writer_and_come_out_at_the_reader(clusters, pages):
     assert described["EngineVersion"] == f"8.0.mysql_aurora.3.{clusters.NAME}.{runs}"
     assert described["DBClusterParameterGroup"] == "default.aurora-mysql8.0"
     assert pages.one("select @@read_only") == 0
-    pages.ask("create table seen (n int primary key)")
-    pages.ask("insert into seen values (1)")
     reader = clusters.database(NAME, reader=True)
     reader.wait("select count(*) from seen", 1)
     assert reader.one("select @@read_only") == 1
