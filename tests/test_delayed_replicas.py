@@ -38,10 +38,29 @@ def reboot(source, name, **more):
     source.connect(name).serves()
 
 
-def set_postgres_delay(source, seconds):
+def set_parameter(source, name, value, method="pending-reboot"):
     """The source, its standby and its replicas share the group."""
-    row = {"ParameterName": DELAY, "ParameterValue": str(seconds * 1000), "ApplyMethod": "immediate"}
+    row = {"ParameterName": name, "ParameterValue": str(value), "ApplyMethod": method}
     source.api.modify_db_parameter_group(DBParameterGroupName=source.name, Parameters=[row])
+
+
+def set_postgres_delay(source, seconds):
+    set_parameter(source, DELAY, seconds * 1000, "immediate")
+
+
+def promote(source, name):
+    """Also reboots it: the log that it has left out must not be taken for a loss."""
+    once_available(source.api, source.api.promote_read_replica, DBInstanceIdentifier=name)
+    source.rds.wait(name, lambda found: "ReadReplicaSourceDBInstanceIdentifier" not in found, "promoted")
+    database = source.connect(name)
+    until(lambda: database.ask("insert into orders values (0)") is not None, 60, "it writes", quiet=database.ERRORS)
+    reboot(source, name)
+    assert not [message for message in events_of(source, name) if "damaged" in message]
+
+
+def events_of(source, name):
+    events = source.api.describe_events(SourceIdentifier=name, SourceType="db-instance")["Events"]
+    return [event["Message"] for event in events]
 
 
 def is_late(source, replica):
@@ -85,10 +104,8 @@ def test_a_dropped_table_outlasts_restarts_a_failover_and_the_promotion_of_a_pau
         wait_replication(rds, "late", "replicating")
         assert is_late(source, late)
         late.ask("call mysql.rds_stop_replication")
-    rds.api.promote_read_replica(DBInstanceIdentifier="late")
-    rds.wait("late", lambda found: "ReadReplicaSourceDBInstanceIdentifier" not in found, "promoted")
-    until(lambda: late.ask("insert into precious values (2)") is not None, 60, "it takes writes", quiet=late.ERRORS)
-    assert late.one("select sum(n) from precious") == 3
+    promote(source, "late")
+    assert late.one("select sum(n) from precious") == 1
     rds.ask_delete("late")
 
 
@@ -113,3 +130,143 @@ def test_a_replicas_delay_is_changed_while_it_runs(source):
     until(lambda: is_late(source, replica), 30, "the delay is in force again")
     source.rds.api.promote_read_replica(DBInstanceIdentifier="copy")
     replica.wait("select max(n) from orders", source.database.one("select max(n) from orders"), 60)
+    source.rds.ask_delete("copy")
+
+
+def test_a_replica_goes_on_to_just_before_a_mistake_and_is_promoted_there(source):
+    source.database.ask("create table ledger (n int primary key)")
+    if source.is_postgres:
+        set_postgres_delay(source, HOUR_S)
+    else:
+        source.database.ask(f"call mysql.rds_set_configuration('target delay', {HOUR_S})")
+    replica = replica_of(source, "rescue")
+    (run_to_recovery_targets if source.is_postgres else run_to_stop_points)(source, replica)
+    promote(source, "rescue")
+    assert replica.one("select count(*) from ledger") == 3
+    source.rds.ask_delete("rescue")
+
+
+def run_to_stop_points(source, replica):
+    shop, is_mariadb = source.database, source.program == "mariadb"
+
+    def add(number):
+        """The binlog's file and position, and the GTID, after a new row."""
+        shop.ask("insert into ledger values (%s)", number)
+        file, position, *_ = shop.ask("show binlog status" if is_mariadb else "show binary log status")[0]
+        if is_mariadb:
+            return file, position, shop.one("select @@gtid_binlog_pos")
+        mine = "select regexp_substr(@@gtid_executed, concat(@@server_uuid, '[-:0-9]+'))"
+        server, *_, last = shop.one(mine).split(":")
+        return file, position, f"{server}:{last.split('-')[-1]}"
+
+    def run_to(*point):
+        call = "until(%s, %s)" if len(point) == 2 else "until_gtid(%s)"
+        said = replica.one(f"call mysql.rds_start_replication_{call}", *point)
+        assert "reached the stop point" in said
+        return replica.one("select count(*) from ledger")
+
+    first, second, third = map(add, (1, 2, 3))
+    shop.ask("drop table ledger")
+    file, position, gtid = third
+    inside = shop.ask(f"show binlog events in '{file}' from {position} limit 2")[1][1]
+    for point, why in [
+        ((file, inside), "inside a transaction"),
+        ((file, position + 1), "does not have"),
+        ((file, 1 << 30), "does not have"),
+        (("binlog.999999", 4), "does not have"),
+        (("x', master_log_pos = 4 -- \\", 4), "does not have"),
+        ((f"{gtid}000",), "does not have"),
+        (("12",), "of the form"),
+    ]:
+        with pytest.raises(replica.ERRORS, match=why):
+            run_to(*point)
+    with pytest.raises(shop.ERRORS, match="on a read replica"):
+        shop.ask("call mysql.rds_start_replication_until(%s, %s)", file, position)
+    assert replica.one("select count(*) from ledger") == 0
+
+    assert run_to(*first[:2]) == 1
+    assert run_to(second[2]) == 2
+    assert (run_to(*first[:2]), run_to(first[2])) == (2, 2), "a point that is passed lets nothing through"
+    replica.ask("call mysql.rds_start_replication")
+    wait_replication(source.rds, "rescue", "replicating")
+    holds(lambda: replica.one("select count(*) from ledger") == 2, 2, "it has its delay again")
+
+    reboot(source, source.name, ForceFailover=True)
+    with pytest.raises(replica.ERRORS, match="does not have"):
+        run_to(file, position)
+    assert run_to(gtid) == 3
+    reboot(source, "rescue")
+    wait_replication(source.rds, "rescue", "stopped")
+    assert "since the replica reached the stop point" in str(events_of(source, "rescue"))
+
+
+def aim_at(source, **targets):
+    """Sets before it resets, or a replica that does not start would start without a target."""
+    for kind, value in targets.items():
+        set_parameter(source, f"recovery_target_{kind}", value)
+    others = {"inclusive", "lsn", "name", "time", "xid"} - targets.keys()
+    rows = [{"ParameterName": f"recovery_target_{kind}", "ApplyMethod": "pending-reboot"} for kind in others]
+    source.api.reset_db_parameter_group(DBParameterGroupName=source.name, Parameters=rows)
+
+
+def run_to_recovery_targets(source, replica):
+    shop = source.database
+
+    def pauses_with(rows):
+        replica.wait("select pg_get_wal_replay_pause_state()", "paused", 90)
+        assert replica.one("select count(*) from ledger") == rows
+
+    shop.ask("insert into ledger values (1)")
+    after_first = shop.one("select clock_timestamp()::text")
+    second = shop.one("insert into ledger values (2) returning txid_current()")
+    shop.ask("insert into ledger values (3)")
+    after_third = shop.one("select pg_current_wal_lsn()::text")
+    shop.ask("drop table ledger")
+
+    aim_at(source, time=after_first)
+    reboot(source, "rescue")
+    set_postgres_delay(source, 0)
+    pauses_with(1)
+    wait_replication(source.rds, "rescue", "stopped")
+    with pytest.raises(replica.ERRORS, match="while a recovery target is set"):
+        replica.ask("select pg_wal_replay_resume()")
+
+    aim_at(source, xid=second, lsn=after_third)
+    once_available(source.api, source.api.reboot_db_instance, DBInstanceIdentifier="rescue")
+    until(lambda: "multiple recovery targets" in str(events_of(source, "rescue")), 60, "it says why it does not start")
+    aim_at(source, xid=second)
+    source.rds.wait("rescue", lambda found: found["DBInstanceStatus"] == "available", "available")
+    pauses_with(2)
+
+    # The source and its standby have the same group.
+    reboot(source, source.name, ForceFailover=True)
+    assert shop.one("show recovery_target_xid") == ""
+    aim_at(source, lsn=after_third, inclusive=0)
+    reboot(source, "rescue")
+    pauses_with(3)
+
+
+@pytest.mark.parametrize("source", [("postgres", None)], ids=["postgres"], indirect=True)
+def test_a_promotion_heeds_a_recovery_target_that_the_delay_still_keeps_away(source):
+    shop = source.database
+    shop.ask("create table journal (n int)")
+    aim_at(source)
+    set_postgres_delay(source, 0)
+    early, far = replica_of(source, "early"), replica_of(source, "far")
+    with shop.connect() as session:
+        session.execute("begin")
+        (last_wanted,) = session.execute("insert into journal values (1) returning txid_current()").fetchone()
+        aim_at(source, xid=last_wanted)
+        reboot(source, "early")
+        aim_at(source, name="never made")
+        reboot(source, "far")
+        set_postgres_delay(source, HOUR_S)
+        for replica in (early, far):
+            replica.wait(f"show {DELAY}", "1h")
+        session.execute("commit")
+    shop.ask("insert into journal select generate_series(1, 500000)")
+    end = shop.one("select pg_current_wal_lsn()::text")
+    for name, replica, rows in [("early", early, 1), ("far", far, 500001)]:
+        replica.wait(f"select pg_last_wal_receive_lsn() >= '{end}'", True)
+        promote(source, name)
+        assert replica.one("select count(*) from journal") == rows

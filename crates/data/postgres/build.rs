@@ -34,6 +34,7 @@ const MODULES: [(&str, &[&str]); 2] = [
             "connection.c",
             "user_code.c",
             "followers.c",
+            "recovery_target.c",
             "pacing.c",
             "own_queries.c",
             "sequences.c",

@@ -44,7 +44,8 @@ static enum need need_of(Text statement)
 		is(statement, "SET GLOBAL innodb_buffer_pool_load_abort = ON"))
 		return SETS_GLOBAL;
 	/* The server may have put in the values of the parameters. */
-	if (begins(statement, "UPDATE mysql.rds_configuration SET value = ") || is(statement, "COMMIT"))
+	if (begins(statement, "UPDATE mysql.rds_configuration SET value = ") || is(statement, "COMMIT") ||
+		(may_pause && begins(statement, "UPDATE mysql.rds_stop_point SET turn = ")))
 		return WRITES_ON_FOLLOWER;
 	if (follows && may_pause && (is(statement, "STOP REPLICA") || is(statement, "START REPLICA")))
 		return PAUSES_REPLICA;

@@ -33,6 +33,16 @@ pub(crate) const MARIADB_CHECKPOINT: u8 = 161;
 pub(crate) const MARIADB_GTID: u8 = 162;
 pub(crate) const MARIADB_PREVIOUS: u8 = 163;
 
+/// Whether an event of this type begins a transaction, or belongs to none.
+pub(crate) fn is_between_transactions(kind: u8) -> bool {
+    let begins = matches!(kind, MYSQL_GTID | MYSQL_TAGGED_GTID | MARIADB_GTID);
+    let is_of_file = matches!(
+        kind,
+        STOP | ROTATE | FORMAT | MYSQL_PREVIOUS | MARIADB_CHECKPOINT | MARIADB_PREVIOUS
+    );
+    begins || is_of_file
+}
+
 /// The server name under which a [`GtidSet`] keeps the transactions of MariaDB's primaries, which share one sequence of numbers.
 pub(crate) const ONE_SEQUENCE: &str = "";
 

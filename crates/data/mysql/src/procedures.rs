@@ -8,7 +8,7 @@ use quorate_engines::EngineError;
 
 use crate::admin::identifier;
 use crate::flavour::Flavour;
-use crate::follow::{set_delay, text};
+use crate::follow::{set_delay, stop_point, text};
 use crate::running::RunningMysql;
 use crate::writes::UNLOGGED;
 use crate::{ADMIN_USER, external};
@@ -118,6 +118,7 @@ pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineE
     let known = server.ask(DOING, known).await?.into_iter();
     let knows_followers: BTreeMap<String, bool> = known.map(mysql_async::from_row).collect();
     let mut missing = external::procedures(server.flavour());
+    missing.extend(stop_point::procedures(server.flavour()));
     missing.extend(PROCEDURES.map(|(signature, body)| (signature.to_owned(), body.to_owned())));
     if server.flavour() == Flavour::Mariadb {
         let signature = String::from("rds_kill_query_id(IN query_id BIGINT)");
@@ -140,7 +141,7 @@ pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineE
             format!("INSERT IGNORE INTO {TABLE} VALUES ('{name}', NULL, '{description}', {most})");
         server.run(DOING, &row).await?;
     }
-    for sql in external::TABLES {
+    for sql in external::TABLES.into_iter().chain(stop_point::TABLES) {
         server.run(DOING, sql).await?;
     }
     for (signature, body) in missing {
@@ -160,6 +161,11 @@ pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineE
         }
     }
     Ok(())
+}
+
+/// The statement of a procedure that fails with `why` if a condition holds.
+pub(crate) fn refuse(condition: &str, why: &str) -> String {
+    format!("IF {condition} THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = '{why}'; END IF;")
 }
 
 fn name_of(signature: &str) -> &str {

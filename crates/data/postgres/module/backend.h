@@ -40,6 +40,11 @@ extern int errmsg(const char *format, ...);
 extern int errhint(const char *format, ...);
 extern void errfinish(const char *file, int line, const char *function);
 
+/* objectaccess.h */
+typedef void (*AccessHook)(int access, Oid catalog, Oid object, int part, void *arg);
+#define OAT_FUNCTION_EXECUTE 4
+extern AccessHook object_access_hook;
+
 /* guc.h */
 #define PGC_INTERNAL 0
 #define PGC_POSTMASTER 1

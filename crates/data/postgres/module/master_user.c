@@ -240,6 +240,7 @@ void _PG_init(void)
 	define_logging();
 	watch_calls();
 	close_tables();
+	guard_recovery_target();
 	pace_readers();
 	RegisterXactCallback(keep_names_apart, NULL);
 	tell_extensions();

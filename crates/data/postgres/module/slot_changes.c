@@ -24,11 +24,6 @@ typedef struct
 #define COMMAND_COMPLETE 'C'
 extern const ClientMethods *PqCommMethods;
 
-/* objectaccess.h */
-typedef void (*AccessHook)(int access, Oid catalog, Oid object, int part, void *arg);
-#define OAT_FUNCTION_EXECUTE 4
-extern AccessHook object_access_hook;
-
 /* walsender.h, tcopprot.h, syncrep.h */
 extern bool am_walsender;
 extern const char *debug_query_string;

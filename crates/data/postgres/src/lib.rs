@@ -89,6 +89,20 @@ pub const REPLICATION_ROLE: &str = "rdsrepladmin";
 pub const TOKEN_ROLE: &str = "rds_iam";
 /// The setting that keeps a follower behind. Only read replicas get it.
 pub const APPLY_DELAY: &str = "recovery_min_apply_delay";
+/// The parameters that make a follower pause its replay at some point of the log.
+pub const RECOVERY_TARGET: [&str; 5] = [
+    "recovery_target_inclusive",
+    "recovery_target_lsn",
+    "recovery_target_name",
+    "recovery_target_time",
+    "recovery_target_xid",
+];
+
+/// Whether a parameter keeps a follower behind, which only a read replica may be.
+#[must_use]
+pub fn holds_replay_back(name: &str) -> bool {
+    name == APPLY_DELAY || RECOVERY_TARGET.contains(&name)
+}
 /// The largest TLS record that libpq reads whole. It leaves the rest of a larger one in OpenSSL's buffer, and then waits on the
 /// socket for ever. PostgreSQL sends none larger, and nor may anything that stands in for it.
 pub const TLS_RECORD_BYTES_MAX: usize = 8 << 10;

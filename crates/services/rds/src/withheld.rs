@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engines::EngineError;
+use quorate_postgres::RECOVERY_TARGET;
 
 use crate::model::ParameterGroup;
 use crate::offerings::{ACCEPTED_PASSWORDS, FORCE_SSL};
@@ -133,7 +134,9 @@ struct Suspects {
 impl Suspects {
     fn of(group: Option<&ParameterGroup>) -> Suspects {
         let settings = group.into_iter().flat_map(|group| &group.settings);
-        let settings = settings.filter(|(name, _)| !NEVER_WITHHELD.contains(&name.as_str()));
+        // Without its recovery target, a replica would apply what its user wants to keep out.
+        let never = [NEVER_WITHHELD.as_slice(), &RECOVERY_TARGET].concat();
+        let settings = settings.filter(|(name, _)| !never.contains(&name.as_str()));
         let settings: BTreeMap<String, String> = settings
             .filter_map(|(name, setting)| Some((name.clone(), setting.effective()?.to_owned())))
             .collect();

@@ -2,7 +2,8 @@
 
 use super::orders::{PROGRESS, SOURCE};
 use crate::flavour::Flavour;
-use crate::procedures::FOLLOWS;
+use crate::follow::stop_point::end_run_first;
+use crate::procedures::{FOLLOWS, refuse};
 
 const ACCOUNT: &str = "IN host_name VARCHAR(255), IN host_port INT, IN user_name TEXT CHARSET utf8mb4, \
     IN user_password TEXT CHARSET utf8mb4";
@@ -46,15 +47,16 @@ pub(crate) fn procedures(flavour: Flavour) -> Vec<(String, String)> {
         "Replication has not stopped at an error: there is nothing to skip",
     );
     let stop = order("", "state = 'stopped', behind = NULL") + &say("Replication is stopped.");
+    let resume = end_run_first() + " START REPLICA;";
     let others = [
         (
             "rds_start_replication()",
-            unless_replica("START", "Replication is started.", &start("", false)),
+            unless_replica(&resume, "Replication is started.", &start("", false)),
         ),
         ("rds_skip_repl_error()", start(&no_error, true)),
         (
             "rds_stop_replication()",
-            unless_replica("STOP", "Replication is stopped.", &stop),
+            unless_replica("STOP REPLICA;", "Replication is stopped.", &stop),
         ),
         ("rds_replica_status()", status(flavour)),
     ];
@@ -68,9 +70,9 @@ pub(crate) fn procedures(flavour: Flavour) -> Vec<(String, String)> {
 
 /// Builds SQL that starts or stops native replication on a read replica, and runs `otherwise` on a primary. `rds_limits` refuses
 /// that on other followers.
-fn unless_replica(verb: &str, message: &str, otherwise: &str) -> String {
+fn unless_replica(native: &str, message: &str, otherwise: &str) -> String {
     format!(
-        "IF {FOLLOWS} THEN {verb} REPLICA; {} ELSE {otherwise} END IF;",
+        "IF {FOLLOWS} THEN {native} {} ELSE {otherwise} END IF;",
         say(message)
     )
 }
@@ -187,10 +189,6 @@ fn refuse_running() -> String {
         &format!("EXISTS (SELECT 1 FROM {PROGRESS} WHERE state <> 'stopped')"),
         "Replication is running: CALL mysql.rds_stop_replication first",
     )
-}
-
-fn refuse(condition: &str, why: &str) -> String {
-    format!("IF {condition} THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = '{why}'; END IF;")
 }
 
 fn say(message: &str) -> String {

@@ -4,6 +4,7 @@ mod cascades;
 mod follower;
 mod mariadb;
 mod mysql;
+pub(crate) mod stop_point;
 
 pub(crate) use cascades::pass_cascade;
 pub use follower::{
@@ -13,3 +14,4 @@ pub use follower::{
 pub(crate) use follower::{last_received, set_delay, text};
 pub(crate) use mysql::client_tls;
 pub(crate) use mysql::{executed_by, transactions};
+pub use stop_point::{RunEnd, StopPointRun};

@@ -84,23 +84,32 @@ pub(crate) async fn executed_by(
     address: SocketAddr,
     tls: &TlsFiles,
 ) -> Result<String, EngineError> {
+    ask_source(address, tls, async |mut connection| {
+        let set: Option<String> = connection
+            .query_first("SELECT @@GLOBAL.gtid_executed")
+            .await?;
+        connection.disconnect().await?;
+        Ok(one_line(&set.unwrap_or_default()))
+    })
+    .await
+}
+
+/// Puts a question to the server at an address, on a connection of the replication account.
+pub(super) async fn ask_source<T>(
+    address: SocketAddr,
+    tls: &TlsFiles,
+    question: impl AsyncFnOnce(Conn) -> mysql_async::Result<T>,
+) -> Result<T, EngineError> {
     let options = OptsBuilder::default()
         .ip_or_hostname(address.ip().to_string())
         .tcp_port(address.port())
         .user(Some(REPLICATION_USER))
         .prefer_socket(false)
         .ssl_opts(client_tls(tls));
-    let asking = async {
-        let mut connection = Conn::new(options).await?;
-        let set: Option<String> = connection
-            .query_first("SELECT @@GLOBAL.gtid_executed")
-            .await?;
-        connection.disconnect().await?;
-        Ok(one_line(&set.unwrap_or_default()))
-    };
+    let asking = async { question(Conn::new(options).await?).await };
     let doing = "query another server's transactions";
     match tokio::time::timeout(ASK_MAX, asking).await {
-        Ok(set) => set.map_err(mysql_error(doing)),
+        Ok(answer) => answer.map_err(mysql_error(doing)),
         Err(_) => Err(EngineError::Timeout {
             doing: doing.to_owned(),
             waited_ms: millis(ASK_MAX),

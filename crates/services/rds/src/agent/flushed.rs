@@ -50,9 +50,13 @@ impl Member {
         keep_recording(self.host.lease.polling(), RECORD_EVERY, record).await;
     }
 
-    /// Records the last transaction of a relay log.
+    /// Records the last transaction of a standby's relay log.
     async fn record_received(&self, server: &Server) {
         let record = |[first, previous, recorded]: [Option<ReceivedTransaction>; 3]| async move {
+            // A read replica has acknowledged nothing, and a delayed one discards its relay log on purpose.
+            if self.assignment()?.instance().has_only_followed() {
+                return Ok([None; 3]);
+            }
             let now = server.received_transaction().await?;
             // The position at which a stream begins is in no relay log.
             if first.is_none_or(|first| now.is_none_or(|now| now.source != first.source)) {
@@ -66,7 +70,7 @@ impl Member {
             let file = self.paths.open_received();
             let written = blocking(move || file?.write_received(synced)).await;
             written.map_err(EngineError::io("record the relay log's position"))?;
-            Ok::<_, EngineError>([first, now, previous])
+            Ok::<_, StepError>([first, now, previous])
         };
         keep_recording(self.host.lease.polling(), RECORD_EVERY / 2, record).await;
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_control::{Turn, key_of};
-use quorate_engines::{ExitKind, MemberMarker, MemberPaths, Request};
+use quorate_engines::{EngineError, ExitKind, MemberMarker, MemberPaths, Request};
 use quorate_folders::EncryptedFolder;
 use quorate_mysql::{Caveat, Source};
 use quorate_postgres::{SlotRecorder, SlotRetention};
@@ -269,6 +269,16 @@ impl Member {
         self.crashed = false;
         self.storage_full = false;
         self.stream.started();
+    }
+
+    /// Forgets how far the running engine's log has come, and records it anew. Its log has ended earlier on purpose.
+    pub(crate) fn restart_checks(&mut self) -> Result<(), EngineError> {
+        self.checks = JoinSet::new();
+        let forgotten = self.paths.forget_flushed();
+        if let Some(engine) = &self.engine {
+            self.start_checks(engine.server.clone(), engine.leads);
+        }
+        forgotten
     }
 
     fn start_checks(&mut self, server: Server, leads: bool) {

@@ -123,7 +123,7 @@ impl Member {
         synchronous_standby: Option<String>,
     ) -> PostgresConfig {
         let mut parameters = wanted.settings.clone();
-        self.limit_replay(instance, &mut parameters);
+        self.limit_replay(instance, upstream.is_some(), &mut parameters);
         PostgresConfig {
             listen,
             cluster_name: instance.resource_id.to_lowercase(),

@@ -89,7 +89,9 @@ pub fn member_parameters(
         token_logins: cluster.settings.iam_authentication,
     };
     // Readers share the writer's pages, so they cannot stay behind.
-    wanted.settings.remove(quorate_postgres::APPLY_DELAY);
+    wanted
+        .settings
+        .retain(|name, _| !quorate_postgres::holds_replay_back(name));
     let later = Program::of_version(version)
         .traits()
         .later_defaults_of_clusters;

@@ -1,20 +1,25 @@
 //! A read replica of MySQL or MariaDB that stays behind on purpose: by a delay, or because a user has paused it.
 
+use std::time::Duration;
+
 use quorate_base::UnixMillis;
 use quorate_control::CatalogError;
-use quorate_mysql::{FollowState, RunningMysql, replica_delay};
+use quorate_mysql::{
+    FollowState, RunEnd, RunningMysql, Source, StopPointRun, replica_delay, set_source,
+};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::member::Member;
-use crate::model::Instance;
+use crate::model::{EventCategory, Instance};
 
 impl Member {
     /// Returns whether a user has paused this replica, and records that. An engine starts with its replication stopped, so after a
-    /// start only the record tells.
+    /// start only the record tells. One that runs to a stop point counts as paused, so that nothing lets it go further.
     pub(super) async fn keep_pause(
         &self,
         assignment: &Assignment,
+        server: &RunningMysql,
         state: Option<FollowState>,
     ) -> Result<bool, StepError> {
         let was_started = self
@@ -27,8 +32,67 @@ impl Member {
             assignment.instance().is_replication_paused
                 && state.is_none_or(|state| !state.streaming)
         };
+        let is_paused = is_paused || StopPointRun::read(server).await?.is_some();
         self.note_pause(assignment, is_paused).await?;
         Ok(is_paused)
+    }
+
+    /// Begins or ends the run to a stop point that a user has asked for. Returns true while one goes on.
+    pub(super) async fn keep_stop_point(
+        &mut self,
+        assignment: &Assignment,
+        server: &RunningMysql,
+        source: &Source,
+    ) -> Result<bool, StepError> {
+        let (Some(run), Some(engine)) = (StopPointRun::read(server).await?, self.engine.as_mut())
+        else {
+            return Ok(false);
+        };
+        let followed = engine.follows.as_ref().map(|it| it.address);
+        let end = if !run.has_begun() {
+            engine.follows = Some(source.clone());
+            run.begin(server, source).await?
+        } else if followed == Some(source.address) {
+            run.outcome(server).await?
+        } else {
+            // Another source has the same transactions at other positions.
+            Some(RunEnd::Interrupted)
+        };
+        let Some(end) = end else {
+            return Ok(true);
+        };
+        set_source(server, source).await?;
+        engine.follows = Some(source.clone());
+        self.close_run(assignment, server, &run, end).await?;
+        Ok(false)
+    }
+
+    /// Lets a replica that is being promoted reach its stop point first.
+    pub(super) async fn finish_run(
+        &self,
+        assignment: &Assignment,
+        server: &RunningMysql,
+        within: Duration,
+    ) -> Result<(), StepError> {
+        let Some(run) = StopPointRun::read(server).await? else {
+            return Ok(());
+        };
+        let end = run.wait(server, within).await?;
+        self.close_run(assignment, server, &run, end).await
+    }
+
+    async fn close_run(
+        &self,
+        assignment: &Assignment,
+        server: &RunningMysql,
+        run: &StopPointRun,
+        end: RunEnd,
+    ) -> Result<(), StepError> {
+        run.close(server, end).await?;
+        let message = end.to_string();
+        assignment
+            .emit_event(&self.host, &message, EventCategory::ReadReplica)
+            .await
     }
 
     /// Returns the seconds that this member is to stay behind, and records them: they must outlast its data.

@@ -77,7 +77,7 @@ impl Member {
             return Ok(Progress::Steady);
         }
         let state = keep_applying(server).await?;
-        let is_paused = is_replica && self.keep_pause(assignment, state).await?;
+        let is_paused = is_replica && self.keep_pause(assignment, server, state).await?;
         self.watch_data(assignment).await;
         self.storage_full = self.follower_lacks_space(facts);
         // Check for divergence after reading the state, so that a caught-up standby is never reported as ready unchecked.
@@ -292,7 +292,7 @@ impl Member {
         let Some(upstream) = &facts.upstream else {
             return Ok(false);
         };
-        let own = &self.host.config.node;
+        let own = &self.host.config.node.clone();
         let standby = assignment.instance().topology.standby();
         let copy = standby.and_then(|(node, _)| {
             assignment
@@ -311,6 +311,9 @@ impl Member {
                 .source
                 .as_ref()
                 .is_some_and(|it| it.source.is_some());
+        }
+        if is_paused && self.keep_stop_point(assignment, server, &source).await? {
+            return Ok(false);
         }
         let Some(engine) = self.engine.as_mut() else {
             return Ok(true);
@@ -387,7 +390,7 @@ impl Member {
         let is_replica = assignment.instance().has_only_followed();
         let is_paused = is_replica
             && self
-                .keep_pause(assignment, follow_state(server).await?)
+                .keep_pause(assignment, server, follow_state(server).await?)
                 .await?;
         if !is_paused {
             if let Some(engine) = self.engine.as_mut() {
@@ -396,6 +399,7 @@ impl Member {
             apply_rest(server, APPLY_TIMEOUT).await?;
         }
         if is_replica {
+            self.finish_run(assignment, server, APPLY_TIMEOUT).await?;
             forget_delay(server).await?;
         }
         if was_standby && !is_paused && cannot_apply(follow_state(server).await?) {

@@ -1,24 +1,26 @@
-//! A PostgreSQL read replica that stays behind on purpose: by a delay, or because a user has paused it.
+//! A PostgreSQL read replica that stays behind on purpose: by a delay, at a recovery target, or because a user has paused it.
 
 use std::collections::BTreeMap;
 
-use quorate_postgres::{APPLY_DELAY, RunningPostgres, scan_wal};
+use quorate_postgres::{RunningPostgres, holds_replay_back, scan_wal};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::log_check::read_log;
 use crate::agent::member::Member;
-use crate::model::Instance;
+use crate::model::{Instance, Role};
 
 impl Member {
     /// Makes the settings that hold replay back fit this member: a standby shares its parameter group with the primary's replicas.
     pub(crate) fn limit_replay(
         &self,
         instance: &Instance,
+        follows: bool,
         settings: &mut BTreeMap<String, String>,
     ) {
-        if !instance.may_be_delayed() {
-            settings.remove(APPLY_DELAY);
+        let role = instance.topology.role_of(&self.host.config.node);
+        if !(instance.may_be_delayed() && follows && role == Some(Role::Primary)) {
+            settings.retain(|name, _| !holds_replay_back(name));
         }
         let stop = self
             .replay_ends_at

@@ -352,6 +352,10 @@ impl Member {
         server.promote(PROMOTE_TIMEOUT).await?;
         restore_logical_slots(&self.host, assignment, server, slots).await?;
         engine.leads = true;
+        if assignment.instance().has_only_followed() {
+            // A recovery target may have cut off some of the WAL that it had received.
+            self.restart_checks()?;
+        }
         self.discard_fresh()?;
         self.sync = SyncWatch::default();
         // The SQL roles were replicated from the source, so none need creating.

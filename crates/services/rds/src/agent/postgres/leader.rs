@@ -156,6 +156,8 @@ impl Member {
             }
             config.token_logins = self.token_logins(assignment.instance(), &wanted);
             config.parameters = wanted.settings;
+            let follows = config.upstream.is_some();
+            self.limit_replay(assignment.instance(), follows, &mut config.parameters);
             self.data.restrict(&mut config.parameters);
             config.force_ssl = wanted.force_ssl;
             server.reload_and_see(config, RELOAD_TIMEOUT).await?;

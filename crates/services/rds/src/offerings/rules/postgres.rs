@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use quorate_postgres::ADMIN_ROLE;
+use quorate_postgres::{ADMIN_ROLE, RECOVERY_TARGET};
 
 use super::Rule::{Open, Owned, Pinned, Recorded, Words};
 use super::{Rules, Table};
@@ -32,6 +32,7 @@ const TABLE: Table = &[
         "shared_preload_libraries", "temp_tablespaces", "timezone", "timezone_abbreviations", "cron.database_name",
         "pg_partman_bgw.dbname", "pg_partman_bgw.role", "pgaudit.role", "recovery_min_apply_delay",
     ]),
+    (Open, &RECOVERY_TARGET),
     (Words(&["TLSv1.2", "TLSv1.3"], false), &["ssl_min_protocol_version"]),
     (Words(&["decoderbufs", "pglogical_output", "pgoutput", "test_decoding", "wal2json"], true), &["output_plugin_libraries"]),
     (Pinned("on", "an acknowledged commit must survive; a session may still set it"), &["synchronous_commit"]),
