@@ -68,3 +68,13 @@ def test_one_damaged_copy_costs_nothing(name):
         assert [trial.finding for trial in trials if trial.finding] == []
         for trial in trials:
             trial.subject.check_restore()
+
+
+@pytest.mark.parametrize("name", ["binlog.index", "relay.index"])
+def test_the_index_of_a_log_is_verified_before_a_start(name):
+    """The engine starts on a damaged one, and its agent then fails on it in each pass."""
+    case = Case.parse(f"mariadb-replica follower data/{name} zeroed cold")
+    with matrix_of([case.subject], seed=1) as matrix:
+        (trial,) = matrix.play([case], None)
+        assert not trial.finding
+        assert name in str(trial.subject.events())

@@ -115,7 +115,7 @@ impl InstanceEngine for Mysql {
         // A crash may tear an Aria page that its log then mends, so an only copy starts all the same.
         let instance = assignment.instance();
         if check == ExtentCheck::Pages && (instance.topology.in_sync || instance.source.is_some()) {
-            lost.extend(member.bad_system_tables().await?);
+            lost.extend(member.bad_system_files().await?);
         }
         Ok(lost)
     }
@@ -151,7 +151,7 @@ impl InstanceEngine for Mysql {
         _bytes_per_s: u64,
     ) -> Result<Vec<BadPage>, StepError> {
         let mut lost = member.older_tables().await?;
-        lost.extend(member.bad_system_tables().await?);
+        lost.extend(member.bad_system_files().await?);
         lost.retain(|bad| only.is_none_or(|only| only.contains(&bad.file)));
         if let Some(server) = member.host.mysql_server(&member.resource_id) {
             lost.extend(server.unopenable_tables(only).await?);

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::UnixMillis;
 use quorate_engines::{EngineError, MemberPaths, blocking, durable, millis};
 use quorate_integrity::{BAD_PAGES_MAX, BadPage, InnodbVersions, bad_system_tables};
+use quorate_mysql::bad_log_indexes;
 
 use crate::agent::member::Member;
 
@@ -29,10 +30,15 @@ fn read(paths: &MemberPaths) -> InnodbVersions {
 }
 
 impl Member {
-    pub(super) async fn bad_system_tables(&self) -> Result<Vec<BadPage>, EngineError> {
+    /// The damage in the server's own tables and in the indexes of its logs.
+    pub(super) async fn bad_system_files(&self) -> Result<Vec<BadPage>, EngineError> {
         let data = self.paths.data();
-        let found = blocking(move || Ok(bad_system_tables(&data))).await;
-        found.map_err(EngineError::io("verify the system tables"))
+        let is_stopped = self.host.server_of(&self.resource_id).is_none();
+        let read =
+            move || Ok([bad_system_tables(&data), bad_log_indexes(&data, is_stopped)].concat());
+        blocking(read)
+            .await
+            .map_err(EngineError::io("verify the system files"))
     }
 
     /// Brings the record up to date, unless that is not `due` yet. Returns when it is due next: it may take a hundredth of the time.
