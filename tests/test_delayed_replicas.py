@@ -81,6 +81,7 @@ def test_a_dropped_table_outlasts_restarts_a_failover_and_the_promotion_of_a_pau
         late = replica_of(source, "late")
         set_postgres_delay(source, HOUR_S)
         late.wait(f"show {DELAY}", "1h")
+        holds(lambda: shop.one(f"show {DELAY}") == "0", 2, "only read replicas get it")
     else:
         current = replica_of(source, "current")
         shop.ask(f"call mysql.rds_set_configuration('target delay', {HOUR_S})")

@@ -53,6 +53,8 @@ NOT_READ_BACK = {
     "innodb_thread_sleep_delay": "the engine adapts it while it runs",
     "log_queries_not_using_indexes": "in MariaDB it is a part of log_slow_filter",
     "lower_case_table_names": "MySQL takes it only when an instance is created",
+    "recovery_min_apply_delay": "only read replicas get it",
+    **{f"recovery_target_{of}": "only read replicas get it" for of in ("inclusive", "lsn", "name", "time", "xid")},
     "shared_preload_libraries": "the engine shows it with Quorate's own modules",
 }
 
