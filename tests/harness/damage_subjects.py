@@ -22,6 +22,8 @@ from .restores import RESTORABLE_S, moment, restore
 API_ERRORS = (BotoCoreError, ClientError)
 RESTORES = itertools.count(1)
 HEALTHY = ("running", "in sync", "sound")
+# All subjects are created at once.
+_CREATED_S = 240
 
 
 class Subject:
@@ -113,7 +115,8 @@ class MultiAz(SqlSubject):
         self.begin((Database if engine == "postgres" else MysqlDatabase)(region, described))
 
     def create(self, engine):
-        return self.rds.create(self.name, Engine=engine, MultiAZ=True)
+        self.rds.ask_create(self.name, Engine=engine, MultiAZ=True)
+        return self.rds.wait_available(self.name, _CREATED_S)
 
     def events(self):
         return self.rds.events(self.name)
@@ -145,8 +148,10 @@ class ReadReplica(MultiAz):
         self.ARCHIVED = ()
 
     def create(self, engine):
-        source = self.rds.create(f"{self.name}-source", Engine=engine)
-        self.rds.replica(self.name, source["DBInstanceIdentifier"])
+        self.rds.ask_create(f"{self.name}-source", Engine=engine)
+        source = self.rds.wait_available(f"{self.name}-source", _CREATED_S)
+        self.rds.ask_replica(self.name, source["DBInstanceIdentifier"])
+        self.rds.wait_available(self.name, _CREATED_S)
         return source
 
     def scrub(self):
