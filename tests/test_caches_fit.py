@@ -3,6 +3,7 @@
 import os
 
 import pytest
+import redis
 
 from harness.aws import error_of
 from harness.caches import Caches, connect, follow_slots, primary_of
@@ -69,6 +70,25 @@ def test_a_node_type_is_taken_only_if_the_keys_fit(caches):
     assert client.dbsize() == 100
 
 
+def test_a_snapshot_is_restored_whole_or_not_at_all(caches):
+    fill(connect(primary_of(create(caches, "carts", TIGHT, CacheNodeType=SMALL))), range(400))
+    caches.delete_group("carts", FinalSnapshotIdentifier="carts")
+    asked = {"replicas": 1, "SnapshotName": "carts", "CacheParameterGroupName": "carts"}
+    caches.create_group("too-small", wait=False, CacheNodeType=MICRO, **asked)
+    assert until(lambda: {caches.group("too-small")["Status"]} - {"creating"}, 90, "it ends") == {"create-failed"}
+    assert "insufficient memory" in str(caches.events("too-small"))
+    caches.delete_group("too-small")
+    client = connect(primary_of(caches.create_group("alike", CacheNodeType=SMALL, **asked)))
+    assert client.dbsize() == 400
+    assert 50e6 < client.info("memory")["maxmemory"] < 100e6
+
+
+def test_an_event_tells_of_parameters_that_leave_less_memory_than_the_keys_take(caches):
+    fill(connect(primary_of(create(caches, "pages", TIGHT, CacheNodeType=SMALL))), range(400))
+    set_parameters(caches, "pages", {"reserved-memory-percent": "99"})
+    until(lambda: "the engine evicts keys" in str(caches.events("pages")), 20, "an event says so")
+
+
 @pytest.mark.parametrize("spread", ["even", "skewed"])
 def test_a_scale_in_stops_before_keys_are_evicted_and_can_be_repeated(caches, spread):
     shards = 2 if spread == "even" else 3
@@ -85,6 +105,26 @@ def test_a_scale_in_stops_before_keys_are_evicted_and_can_be_repeated(caches, sp
     group = scale_in(caches, spread)
     assert len(group["NodeGroups"]) == shards - 1
     assert follow_slots(group).exists(*keys) == len(keys)
+
+
+def test_a_key_moves_although_no_client_may_send_as_much(caches):
+    limits = {"cluster-enabled": "yes", "client-query-buffer-limit": "1048576", "proto-max-bulk-len": "1048576"}
+    shape = {"NumNodeGroups": 2, "ReplicasPerNodeGroup": 0, "AutomaticFailoverEnabled": True}
+    client = follow_slots(create(caches, "queues", limits, **shape))
+    # The key a is in the second shard.
+    for _ in range(30):
+        client.rpush("a", os.urandom(VALUE_BYTES))
+    client = follow_slots(scale_in(caches, "queues"))
+    assert client.llen("a") == 30
+
+    def is_refused():
+        try:
+            client.set("b", os.urandom(20 * VALUE_BYTES))
+        except (redis.RedisError, redis.exceptions.RedisClusterException):
+            return True
+        return False
+
+    until(is_refused, 20, "the limits hold again")
 
 
 def test_the_number_of_databases_does_not_fall(caches):

@@ -180,14 +180,20 @@ class CacheLife(Life):
         for snapshot in list(self.snapshots)[:1]:
             self.restore(snapshot)
 
-    def restore(self, snapshot):
+    def restore(self, snapshot, node_type=None):
+        """With another node type it may fail."""
         name, (expected, asked) = self.new_name("copy"), self.snapshots[snapshot]
+        is_alike = node_type in (None, asked["CacheNodeType"])
+        asked = asked | {"CacheNodeType": node_type or asked["CacheNodeType"]}
         create = self.api.create_replication_group
         assert self.ask(create, **self.own(name), ReplicationGroupDescription="copy", SnapshotName=snapshot, **asked)
-        self.wait(lambda: self.describe(name)["Status"] == "available", f"{name} is available")
-        found = self.read(lambda: self.state_of(name), name)
-        assert_same(expected.content, found.content, name)
-        assert_written(expected.written, found.written, name)
+        self.wait(lambda: self.describe(name)["Status"] != "creating", f"{name} is made")
+        if self.describe(name)["Status"] == "create-failed":
+            assert not is_alike, f"{name} has failed"
+        else:
+            found = self.read(lambda: self.state_of(name), name)
+            assert_same(expected.content, found.content, name)
+            assert_written(expected.written, found.written, name)
         self.api.delete_replication_group(**self.own(name))
 
     # The other door.
@@ -289,7 +295,7 @@ class CacheLife(Life):
     @move(2)
     def restore_a_snapshot(self, dice):
         if self.snapshots:
-            self.restore(dice.choice(list(self.snapshots)))
+            self.restore(dice.choice(list(self.snapshots)), dice.choice([None, *_NODE_TYPES]))
 
 
 class ShardedCacheLife(CacheLife):

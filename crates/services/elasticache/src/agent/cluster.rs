@@ -49,6 +49,8 @@ pub(crate) struct ClusterNotes {
     pub(crate) may_ask_for_votes: Option<bool>,
     /// The destination of the last slot migration, with the connection to it.
     pub(crate) target: Option<Target>,
+    /// Since when slot migrations fail, and whether users have been told.
+    pub(crate) stalled: Option<(Instant, bool)>,
 }
 
 /// The result of one reconcile pass over the cluster.
@@ -164,7 +166,9 @@ impl Member {
                 .await;
         }
         if let ClusterStep::Move { slots, to, address } = &step {
-            return self.move_slots(cache, nodes, slots, to, *address).await;
+            let moved = self.move_slots(cache, nodes, slots, to, *address).await;
+            self.note_stall(cache, moved.as_ref().err()).await?;
+            return moved;
         }
         let Some(redis) = self.engine.as_ref().and_then(Engine::redis) else {
             return Ok(());

@@ -9,6 +9,7 @@ use crate::agent::driver::StepError;
 use crate::agent::engine::{Engine, Server};
 use crate::agent::member::Member;
 use crate::agent::wanted;
+use crate::decide::fit::is_within_limit;
 use crate::events;
 use crate::model::{Cache, Member as MemberRecord, Order, ParametersApplied, settings_digest};
 use crate::offerings::Directive;
@@ -38,6 +39,7 @@ impl Member {
             // The record may name the next version already, whose parameters this engine would refuse.
             directives.retain(|new| engine.directives.iter().any(|known| known.name == new.name));
         }
+        let eviction = engine.eviction_by(&directives);
         engine.give(directives).await;
         let mut accounts_refused = None;
         // Read the revision of the cache's users before the users themselves. The accounts sent to the server are then at least as
@@ -54,6 +56,9 @@ impl Member {
         }
         let refused = engine.refused.clone();
         let front = engine.front.as_ref().map(|open| open.terms.transit);
+        if let Some(message) = eviction {
+            self.host.record_event(stored, &message).await?;
+        }
         if refused != refused_before {
             self.report_refused(stored).await?;
         }
@@ -111,6 +116,21 @@ fn awaits_restart(cache: &Cache, id: &MemberId, record: &MemberRecord, started: 
 }
 
 impl Engine {
+    /// The event for a new memory limit that a primary's keys exceed. Reserving memory is how users shrink a cache that evicts by
+    /// design, so it is not refused.
+    fn eviction_by(&self, directives: &[Directive]) -> Option<String> {
+        let limit = directives.iter().find(|it| it.name == "maxmemory")?;
+        let is_new = self.role.is_none() && !self.directives.contains(limit);
+        let (used, limit) = (self.info.as_ref()?.memory_bytes, limit.value.parse().ok()?);
+        (is_new && !is_within_limit(used, limit)).then(|| {
+            format!(
+                "The parameters leave {} MiB for keys that take {} MiB: the engine evicts keys or refuses writes, as maxmemory-policy says",
+                limit >> 20,
+                used >> 20
+            )
+        })
+    }
+
     /// Applies to a running Redis server the configuration directives that have changed and need no restart.
     async fn give(&mut self, directives: Vec<Directive>) {
         let Server::Redis(redis) = &self.server else {

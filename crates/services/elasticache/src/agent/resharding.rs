@@ -34,6 +34,8 @@ const POLL_AGE_MAX: Duration = Duration::from_millis(700);
 const VALKEY_SLOTS_MAX: usize = 12;
 /// No further batch begins after this: the agent must see a failover, and report.
 const STEP_MAX: Duration = Duration::from_millis(500);
+/// Longer than a failover of the target takes.
+const STALLED_AFTER: Duration = Duration::from_secs(30);
 
 /// The batches of these slots that one resharding step handles.
 fn batches<'s>(cache: &Cache, slots: &'s [u16]) -> impl Iterator<Item = &'s [u16]> + use<'s> {
@@ -127,6 +129,27 @@ impl Member {
         }
         tracing::info!(cache = %cache.id, member = %self.id.folder(), first = slots.first(), count = slots.len(), %address, "slots moved");
         self.cluster.target = Some(target);
+        Ok(())
+    }
+
+    /// Names the cause in an event once migrations have failed for a while. They are still retried: a slot may be half moved.
+    pub(crate) async fn note_stall(
+        &mut self,
+        cache: &Stored<Cache>,
+        error: Option<&StepError>,
+    ) -> Result<(), StepError> {
+        let Some(error) = error else {
+            self.cluster.stalled = None;
+            return Ok(());
+        };
+        let (since, is_reported) = self.cluster.stalled.get_or_insert((Instant::now(), false));
+        if !*is_reported && since.elapsed() > STALLED_AFTER {
+            let shard = self.id.shard.0;
+            let message =
+                format!("Resharding is held up at shard {shard:04}, and is retried: {error}");
+            self.host.record_event(cache, &message).await?;
+            *is_reported = true;
+        }
         Ok(())
     }
 

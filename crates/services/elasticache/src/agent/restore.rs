@@ -10,11 +10,14 @@ use quorate_control::{CatalogError, Stored};
 use quorate_engines::EngineError;
 
 use crate::agent::driver::StepError;
+use crate::agent::engine::Engine;
 use crate::agent::member::Member;
+use crate::decide::fit::is_within_limit;
 use crate::decide::snapshot::decide_source;
 use crate::model::{
     Cache, Desired, EngineState, Member as MemberRecord, MemberState, Shard, Snapshot, Status,
 };
+use crate::offerings::Directive;
 
 /// The most attempts to restore a new cache's snapshot before the cache is marked as failed.
 const RESTORES_MAX: u32 = 5;
@@ -60,6 +63,36 @@ pub(crate) fn begins_with<'a>(
 ) -> Option<&'a str> {
     let first = leads && member.state == MemberState::Placed && cache.has_snapshots();
     cache.restore_from.as_deref().filter(|_| first)
+}
+
+/// Takes the memory limit out of a first start, and returns it. The engine would evict keys before they could be measured. Its
+/// next pass gives it the limit.
+pub(crate) fn lift_memory_limit(cache: &Cache, directives: &mut [Directive]) -> Option<u64> {
+    if let Some(serverless) = &cache.settings.serverless {
+        return serverless.storage_bytes_max();
+    }
+    let limit = directives.iter_mut().find(|it| it.name == "maxmemory")?;
+    std::mem::replace(&mut limit.value, String::from("0"))
+        .parse()
+        .ok()
+}
+
+impl Engine {
+    /// Fails if the keys that this engine has loaded do not fit its memory limit.
+    pub(crate) async fn require_fit(&self, limit: u64) -> Result<(), RestoreError> {
+        let Some(redis) = self.redis() else {
+            return Ok(());
+        };
+        let bytes = redis.client().memory().await?.data;
+        if is_within_limit(bytes, limit) {
+            return Ok(());
+        }
+        Err(RestoreError::DoesNotFit(format!(
+            "the node has insufficient memory: a shard's keys take {} MiB of {} MiB. Restore it into a larger cache",
+            bytes.div_ceil(1 << 20),
+            limit >> 20
+        )))
+    }
 }
 
 impl Member {

@@ -21,7 +21,7 @@ use crate::agent::lacking_primary::ReplicaRequest;
 use crate::agent::marker::Marker;
 use crate::agent::member::Member;
 use crate::agent::memory::MemoryNotes;
-use crate::agent::restore::begins_with;
+use crate::agent::restore::{begins_with, lift_memory_limit};
 use crate::agent::{memcached, wanted};
 use crate::decide::cluster::bus_port;
 use crate::decide::whole::starts_whole;
@@ -47,7 +47,7 @@ impl Member {
         let listen = self.settle(record, cluster_mode)?;
         self.prepare_log(&cache.record, shard)?;
         let set = wanted::group_settings(self.host.catalog.view(), &cache.record)?;
-        let directives = wanted::directives(&cache.record, &set);
+        let mut directives = wanted::directives(&cache.record, &set);
         let ended = Marker::read(&self.root)?.filter(|marker| marker.is_whole);
         let is_whole = starts_whole(record, ended.is_some(), primary.is_some());
         let has_epoch = ended.map_or(0, |marker| marker.has_epoch);
@@ -64,6 +64,7 @@ impl Member {
         {
             return Ok(());
         }
+        let limit = restores.and_then(|_| lift_memory_limit(&cache.record, &mut directives));
         let extras = self.extras(&cache.record)?;
         let is_fronted = extras.is_fronted;
         let started = self
@@ -92,6 +93,12 @@ impl Member {
                 announced_promotable: primary.is_none(),
                 has_epoch,
             });
+        if let Some((engine, limit)) = started.as_ref().ok().zip(limit)
+            && let Err(error) = engine.require_fit(limit).await
+        {
+            engine.process().kill().await;
+            return self.note_restore_failure(cache, error).await;
+        }
         let started = match started {
             Ok(engine) => self.adopt(cache, engine, is_fronted).await,
             Err(error) => Err(error),

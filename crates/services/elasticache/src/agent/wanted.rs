@@ -13,6 +13,8 @@ use crate::offerings::{blocked_commands, parameters_without_effect, serverless_p
 
 /// The permissions of the user `default` where no others are set.
 const EVERYTHING: &str = "~* &* +@all";
+const INPUT_LIMITS: [&str; 2] = ["client-query-buffer-limit", "proto-max-bulk-len"];
+const MOVED_KEY_BYTES_MAX: u64 = 1 << 40;
 
 /// The settings of a cache's parameter group.
 pub(crate) fn group_settings(
@@ -29,14 +31,23 @@ pub(crate) fn directives(cache: &Cache, set: &BTreeMap<String, String>) -> Vec<D
         return serverless_parameters(&engine_of(cache));
     }
     let node_type = find_node_type(&cache.settings.node_type);
-    node_type.map_or_else(Vec::new, |node_type| {
+    let mut directives = node_type.map_or_else(Vec::new, |node_type| {
         effective_parameters(
             &engine_of(cache),
             node_type,
             cache.settings.cluster_mode,
             set,
         )
-    })
+    });
+    let mut shards = cache.topology.shards.values();
+    if shards.any(|shard| shard.slots_wanted.is_some()) {
+        // A key moves in one command, which may be larger than any that clients may send.
+        let limits = directives.iter_mut();
+        for limit in limits.filter(|it| INPUT_LIMITS.contains(&it.name.as_str())) {
+            limit.value = MOVED_KEY_BYTES_MAX.to_string();
+        }
+    }
+    directives
 }
 
 /// The parameter group's settings that the cache's engines ignore, with the reasons.

@@ -31,6 +31,13 @@ pub fn memory_limit(
         .ok()
 }
 
+/// Whether keys of this size fit a memory limit. A cache that evicts by design is always a little above or below its
+/// limit, and its snapshot must fit a cache like it.
+#[must_use]
+pub fn is_within_limit(bytes: u64, limit: u64) -> bool {
+    bytes <= limit.saturating_add(limit / 50)
+}
+
 /// How many bytes of keys a shard may give another that has `free` bytes, when `going` of its `all` slots are still to move there.
 /// None if even all its `data` fits. Nothing if those slots' share does not: a target that is filled to its limit serves nobody.
 #[must_use]
@@ -81,6 +88,12 @@ mod tests {
         assert_eq!(decide_space(100, (5, 10), 100), None);
         assert_eq!(decide_space(100, (5, 10), 60), Some(60));
         assert_eq!(decide_space(100, (5, 10), 40), Some(0));
+    }
+
+    #[test]
+    fn a_full_caches_snapshot_fits_its_own_limit_and_no_smaller_one() {
+        assert!(is_within_limit(1_010, 1_000));
+        assert!(!is_within_limit(1_010, 950));
     }
 
     #[test]
