@@ -25,6 +25,12 @@ class Connection:
             cursor.execute(query, values)
             return cursor.fetchall()
 
+    def row(self, query):
+        """The first row, by the names of its columns."""
+        with self._inner.cursor(pymysql.cursors.DictCursor) as cursor:
+            cursor.execute(query)
+            return cursor.fetchone()
+
     @property
     def closed(self):
         return not self._inner.open

@@ -88,9 +88,9 @@ pub use external::keep_external_source;
 pub use filters::is_filter;
 pub use flavour::Flavour;
 pub use follow::{
-    FollowState, FollowerError, RunEnd, Source, StopPointRun, apply_received, apply_rest, follow,
-    follow_state, has_damaged_replication_files, keep_applying, resume_receiving, set_source,
-    stand_alone,
+    FollowState, FollowerError, RunEnd, Source, StopPointRun, apply_received, apply_rest,
+    delay_in_force, follow, follow_state, has_damaged_replication_files, keep_applying,
+    resume_receiving, set_source, stand_alone,
 };
 pub use install::{MysqlInstall, MysqlVersion, find_mysql};
 pub use log_end::{last_transaction, log_ends_before, major_version_of, scan_logs};

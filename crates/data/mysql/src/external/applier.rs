@@ -13,9 +13,9 @@ use tokio::task::JoinHandle;
 use super::batch::read_ahead;
 use super::halt::Halt;
 use super::orders::{Order, commit_if, halted, note, quoted, reached};
+use super::row_ends::RowEnds;
 use super::source::SourceLog;
 use super::translate::{Step, Translator};
-use crate::REPLICATION_USER;
 use crate::accounts::master_privileges;
 use crate::error::mysql_error;
 use crate::flavour::Flavour;
@@ -24,6 +24,7 @@ use crate::follow::text;
 use crate::running::RunningMysql;
 use crate::standby::{NO_SUCH_TABLE, briefly};
 use crate::writes::UNLOGGED;
+use crate::{MysqlVersion, REPLICATION_USER};
 
 const DOING: &str = "follow an external source";
 /// The account that applies an external source's binlog. A source may send any statement, so it must not run as the
@@ -96,6 +97,7 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
         account,
         own_tls: is_green.then(|| client_tls(&server.paths().client_tls())),
         flavour: server.flavour(),
+        version: server.version(),
         server_id: server.config().await.server_id,
         owner: owner.to_owned(),
         turn,
@@ -168,6 +170,7 @@ struct Applier {
     /// deployment.
     own_tls: Option<SslOpts>,
     flavour: Flavour,
+    version: MysqlVersion,
     server_id: u32,
     owner: String,
     turn: u64,
@@ -188,6 +191,7 @@ impl Applier {
             .commit(&mut session, "state = 'running', errno = 0, error = NULL")
             .await?;
         let mut translator = Translator::new(self.flavour, order.place.clone(), order.skips);
+        let mut row_ends = RowEnds::new(self.flavour, self.version);
         let mut is_in_doubt = false;
         loop {
             let logged = u64::from(event.header().timestamp());
@@ -211,7 +215,10 @@ impl Applier {
                     Step::Run(sql) if packet.is_some_and(|most| sql.len() + 1 >= most) => {
                         return Err(Halt::too_large());
                     }
-                    Step::Run(sql) => session.query_drop(sql).await?,
+                    Step::Run(sql) => {
+                        let sql = row_ends.convert(&mut session, sql).await?;
+                        session.query_drop(sql).await?;
+                    }
                     Step::Doubt(sql) => {
                         order
                             .commit(&mut session, &format!("in_doubt = {}", note(&sql)))

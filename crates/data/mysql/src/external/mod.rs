@@ -14,6 +14,7 @@ mod invoker;
 mod orders;
 mod place;
 mod procedures;
+mod row_ends;
 mod source;
 mod statement;
 mod translate;

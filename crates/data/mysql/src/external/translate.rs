@@ -16,15 +16,15 @@ use crate::flavour::Flavour;
 use crate::standby::USER_PREFIX;
 
 /// Binlog event types. Those from 160 on are MariaDB's.
-mod kind {
+pub(super) mod kind {
     pub(super) const QUERY: u8 = 2;
     pub(super) const ROTATE: u8 = 4;
     pub(super) const INTVAR: u8 = 5;
     pub(super) const RAND: u8 = 13;
     pub(super) const USER_VAR: u8 = 14;
-    pub(super) const FORMAT: u8 = 15;
+    pub(crate) const FORMAT: u8 = 15;
     pub(super) const XID: u8 = 16;
-    pub(super) const TABLE_MAP: u8 = 19;
+    pub(crate) const TABLE_MAP: u8 = 19;
     pub(super) const HEARTBEAT: u8 = 27;
     pub(super) const GTID: u8 = 33;
     pub(super) const ANONYMOUS_GTID: u8 = 34;
@@ -37,8 +37,8 @@ mod kind {
     pub(super) const NOTES: [u8; 11] = [3, 28, 29, 35, 36, 37, 40, 160, 161, 163, 164];
 }
 
-const HEADER_BYTES: usize = 19;
-const TABLE_ID_BYTES: usize = 6;
+pub(super) const HEADER_BYTES: usize = 19;
+pub(super) const TABLE_ID_BYTES: usize = 6;
 /// Flag bits of row events, of all events, and of MariaDB's GTID events, in that order.
 const ENDS_STATEMENT: u8 = 1;
 const NEEDS_NO_DATABASE: u16 = 8;
@@ -352,7 +352,7 @@ fn encode(event: &Event, tail: &[u8]) -> Vec<u8> {
     .concat()
 }
 
-fn binlog(events: &[u8]) -> String {
+pub(super) fn binlog(events: &[u8]) -> String {
     format!("BINLOG '{}'", STANDARD.encode(events))
 }
 

@@ -211,6 +211,15 @@ pub async fn resume_receiving(server: &RunningMysql) -> Result<(), EngineError> 
         .await
 }
 
+/// The seconds that a follower's applier stays behind; none without a source.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn delay_in_force(server: &RunningMysql) -> Result<Option<u64>, EngineError> {
+    let status = server.ask("read its delay", "SHOW REPLICA STATUS").await?;
+    Ok(text(&status, "SQL_Delay").and_then(|seconds| seconds.parse().ok()))
+}
+
 /// Sets a follower's apply delay. A server without a source has no delay.
 pub(crate) async fn set_delay(server: &RunningMysql, seconds: u64) -> Result<(), EngineError> {
     const DOING: &str = "set the delay of a follower";
@@ -222,11 +231,8 @@ pub(crate) async fn set_delay(server: &RunningMysql, seconds: u64) -> Result<(),
             "CHANGE REPLICATION SOURCE TO SOURCE_DELAY",
         ),
     };
-    let present = text(
-        &server.ask(DOING, "SHOW REPLICA STATUS").await?,
-        "SQL_Delay",
-    );
-    if present.is_none_or(|present| present == seconds.to_string()) {
+    let present = delay_in_force(server).await?;
+    if present.is_none_or(|present| present == seconds) {
         return Ok(());
     }
     for sql in [

@@ -8,8 +8,9 @@ pub(crate) mod stop_point;
 
 pub(crate) use cascades::pass_cascade;
 pub use follower::{
-    FollowState, FollowerError, Source, apply_received, apply_rest, follow, follow_state,
-    has_damaged_replication_files, keep_applying, resume_receiving, set_source, stand_alone,
+    FollowState, FollowerError, Source, apply_received, apply_rest, delay_in_force, follow,
+    follow_state, has_damaged_replication_files, keep_applying, resume_receiving, set_source,
+    stand_alone,
 };
 pub(crate) use follower::{last_received, set_delay, text};
 pub(crate) use mysql::client_tls;

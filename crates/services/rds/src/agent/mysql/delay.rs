@@ -5,7 +5,8 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_control::CatalogError;
 use quorate_mysql::{
-    FollowState, RunEnd, RunningMysql, Source, StopPointRun, replica_delay, set_source,
+    FollowState, RunEnd, RunningMysql, Source, StopPointRun, delay_in_force, replica_delay,
+    set_source,
 };
 
 use crate::agent::assignment::Assignment;
@@ -48,11 +49,11 @@ impl Member {
         else {
             return Ok(false);
         };
-        let followed = engine.follows.as_ref().map(|it| it.address);
+        let followed = engine.follows.clone();
         let end = if !run.has_begun() {
             engine.follows = Some(source.clone());
             run.begin(server, source).await?
-        } else if followed == Some(source.address) {
+        } else if followed.as_ref().map(|it| it.address) == Some(source.address) {
             run.outcome(server).await?
         } else {
             // Another source has the same transactions at other positions.
@@ -61,7 +62,12 @@ impl Member {
         let Some(end) = end else {
             return Ok(true);
         };
-        set_source(server, source).await?;
+        // That discards the relay log, which a refused request must not: the source may no longer have all of it.
+        if followed.as_ref() != Some(source)
+            || delay_in_force(server).await? != Some(source.delay_s)
+        {
+            set_source(server, source).await?;
+        }
         engine.follows = Some(source.clone());
         self.close_run(assignment, server, &run, end).await?;
         Ok(false)
