@@ -7,6 +7,7 @@ import pytest
 from harness import faults, roots
 from harness.aurora import endpoint_of
 from harness.aws import MASTER, PASSWORD, error_of
+from harness.blue_green import Instance
 from harness.damage import flip
 from harness.damage_steps import assert_both_copies_have_all, data_of, make_shop, open_retired, table_file, wait_rebuilt
 from harness.database import Database
@@ -130,6 +131,64 @@ def test_an_instance_gets_another_major_version_with_all_that_it_has(region, rds
     now = Database(region, rds.wait_available("now"))
     assert now.one("show server_version").split()[0] == later
     check(now)
+
+
+def test_the_master_user_keeps_what_only_superusers_own_elsewhere(region, rds, later):
+    database = make(region, rds, "owner")
+    for statement in (
+        "create extension postgres_fdw",
+        "create extension dblink",
+        "create server far foreign data wrapper postgres_fdw",
+        "create role clerk",
+        "grant usage on foreign data wrapper postgres_fdw to clerk",
+        "create publication everything for all tables",
+        "create publication some_schema for tables in schema public",
+        "create table seen (who name)",
+        """create function note() returns event_trigger language plpgsql
+            as 'begin insert into public.seen values (current_user); end'""",
+        "create event trigger note on ddl_command_end execute function note()",
+    ):
+        database.ask(statement)
+    upgrade(rds, "owner", later)
+    rds.wait("owner", lambda found: found["EngineVersion"] == later, "it has the version", UPGRADED_S)
+    database.serves()
+    owners = """select fdwowner::regrole::text from pg_foreign_data_wrapper
+        union all select evtowner::regrole::text from pg_event_trigger
+        union all select pubowner::regrole::text from pg_publication"""
+    assert database.ask(owners) == [(MASTER,)] * 5
+    assert database.one("select has_foreign_data_wrapper_privilege('clerk', 'postgres_fdw', 'usage')")
+    database.ask("create table later (n int)")
+    assert database.ask("select distinct who::text from seen") == [(MASTER,)]
+    rds.ask_delete("owner")
+
+
+def test_subscriptions_and_a_read_only_database_go_on_as_they_were(region, rds, later):
+    publisher = Instance(region, "postgres", "publisher", series="15").database
+    subscriber = make(region, rds, "subscriber")
+    login = f"host={publisher.host} port={publisher.port} user={MASTER} password={PASSWORD} dbname=shop"
+    for name in ("running", "paused"):
+        for side in (publisher, subscriber):
+            side.ask(f"create table {name} (n int primary key)")
+        publisher.ask(f"create publication {name} for table {name}")
+        subscriber.ask(f"create subscription {name} connection '{login}' publication {name}")
+    subscriber.wait("select count(*) from pg_subscription_rel where srsubstate = 'r'", 2)
+    publisher.ask("insert into running values (1); insert into paused values (1)")
+    subscriber.wait("select count(*) from running, paused", 1)
+    subscriber.ask("alter subscription paused disable")
+    subscriber.ask("create database archive")
+    subscriber.ask("alter database archive set default_transaction_read_only = on")
+
+    upgrade(rds, "subscriber", later)
+    publisher.ask("insert into running values (2); insert into paused values (2)")
+    rds.wait("subscriber", lambda found: found["EngineVersion"] == later, "it has the version", UPGRADED_S)
+    publisher.ask("insert into running values (3); insert into paused values (3)")
+    subscriber.wait("select count(*) from running", 3)
+    assert subscriber.one("select count(*) from paused") == 1
+    subscriber.ask("alter subscription paused enable")
+    subscriber.wait("select count(*) from paused", 3)
+    assert subscriber.one("show default_transaction_read_only", dbname="archive") == "on"
+    for name in ("subscriber", "publisher"):
+        rds.ask_delete(name)
 
 
 def test_an_upgrade_that_cannot_be_leaves_the_instance_as_it_was(region, rds, later):

@@ -42,6 +42,7 @@ const MODULES: [(&str, &[&str]); 2] = [
             "statements.c",
             "roles.c",
             "unlogged.c",
+            "owners.c",
             "upgrade.c",
             "function_privileges.sql",
             "master_user.c",

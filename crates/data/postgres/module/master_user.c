@@ -9,15 +9,6 @@
  * Within a restricted operation nothing is done: a superuser's maintenance of a user's table calls code of that user.
  */
 
-/* A kind of thing that a statement makes, and how its catalog calls the columns. */
-typedef struct
-{
-	const char *tag;
-	const char *catalog;
-	Oid catalog_id;
-	const char *prefix;
-} Made;
-static const Made WRAPPER = {NULL, "pg_foreign_data_wrapper", 2328, "fdw"};
 static const Made MADE[] = {
 	{"CREATE EVENT TRIGGER", "pg_event_trigger", 3466, "evt"},
 	{"CREATE PUBLICATION", "pg_publication", 6104, "pub"},
@@ -29,20 +20,6 @@ static const Made MADE[] = {
 /* Whether an extension is a pg_repack that serves superusers alone: before 1.5.2. */
 #define REPACKS_FOR_SUPERUSERS \
 	"e.extname = 'pg_repack' AND string_to_array(substring(e.extversion, '^[0-9]+[.][0-9]+[.][0-9]+'), '.')::int[] < '{1,5,2}'"
-
-/* Changes the catalog itself, as ALTER … OWNER refuses owners of these things that are no superusers. */
-static void give(const Made *made, const char *which, Oid user)
-{
-	const char *text = "UPDATE %s SET %sowner = %u WHERE %sowner = %u AND %s RETURNING oid";
-
-	SPI_execute(psprintf(text, made->catalog, made->prefix, user, made->prefix, ADMINISTRATOR, which), false, 0);
-	for (uint64_t i = 0; i < SPI_processed; i++)
-	{
-		char *oid = SPI_getvalue(SPI_tuptable->rows[i], SPI_tuptable->description, 1);
-
-		changeDependencyOnOwner(made->catalog_id, (Oid) strtoul(oid, NULL, 10), user);
-	}
-}
 
 /*
  * Hands over what extensions brought and nobody could use otherwise: their wrappers and schemas, the tables of those that are
@@ -235,10 +212,10 @@ void _PG_init(void)
 {
 	next_utility = ProcessUtility_hook ? ProcessUtility_hook : standard_ProcessUtility;
 	ProcessUtility_hook = IsBinaryUpgrade ? upgrade_utility : utility;
+	watch_calls();
 	if (IsBinaryUpgrade)
 		return;
 	define_logging();
-	watch_calls();
 	close_tables();
 	guard_recovery_target();
 	pace_readers();

@@ -9,6 +9,7 @@ mod census;
 mod old_programs;
 mod reason;
 mod roles;
+mod subscriptions;
 mod tool;
 
 pub use roles::{analyze, renew_roles};

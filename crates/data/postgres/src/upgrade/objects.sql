@@ -26,6 +26,9 @@ UNION ALL
 SELECT concat('routine ', current_database(), '.', nspname, '.', proname, '/', pronargs)
   FROM pg_proc JOIN own_schema n ON n.oid = pronamespace
 UNION ALL
+SELECT concat('subscription ', subname, ' of ', name, CASE WHEN subenabled THEN ', enabled' END)
+  FROM relation r JOIN pg_subscription_rel ON srrelid = r.oid JOIN pg_subscription s ON s.oid = srsubid
+UNION ALL
 -- Eight digits of a digest of the salted hash show a change, and tell nothing about the password.
 SELECT concat('role ', rolname, CASE WHEN rolcanlogin THEN ' with login ' || left(md5(coalesce(rolpassword, '')), 8) END)
   FROM pg_authid WHERE oid >= 16384

@@ -12,6 +12,7 @@ use quorate_engines::{EngineError, Limits, LogTail, MemberPaths, NO_SPACE, StopM
 use super::census::{confirm_census, take_census};
 use super::old_programs::OldPrograms;
 use super::reason;
+use super::subscriptions::{KEPT_SINCE, Subscriptions};
 use crate::admin::Commits;
 use crate::config::{PRELOAD, PostgresConfig};
 use crate::error::sql_error;
@@ -24,6 +25,7 @@ use crate::{ADMIN_ROLE, locales};
 
 /// How long a private server may take to start, and to stop.
 const PRIVATE_WAIT: Duration = Duration::from_secs(600);
+const LOGIN_TRIGGERS_SINCE: u32 = 17;
 
 /// The major version upgrade of one PostgreSQL server's data.
 #[derive(Debug, Clone)]
@@ -98,6 +100,7 @@ impl PostgresUpgrade {
     /// [`EngineError::Tool`] says why the data cannot be upgraded.
     pub async fn check(&self, server: &RunningPostgres) -> Result<(), EngineError> {
         refuse_logical_slots(server).await?;
+        Subscriptions::read(server).await?;
         self.run(&self.place, |old| self.pg_upgrade(old, &["--check"]))
             .await?;
         // Also rehearse restoring the schema: `pg_upgrade --check` misses errors that only appear then.
@@ -124,17 +127,26 @@ impl PostgresUpgrade {
         };
         let old = start_privately(&self.old, &self.paths, config.clone()).await?;
         let census = take_census(&old).await;
+        let subscriptions = Subscriptions::read(&old).await;
         // Also after a failure: a crash would empty the unlogged tables.
         old.stop(StopMode::Fast, PRIVATE_WAIT).await?;
-        let census = census?;
+        let (census, subscriptions) = (census?, subscriptions?);
         // The old server preloads nothing: it serves only `pg_upgrade`, and runs among the new version's libraries.
         config.parameters.remove(PRELOAD);
+        if self.old.install.version().major >= LOGIN_TRIGGERS_SINCE {
+            // Without our module, a user's login trigger would run as the administrator.
+            let (name, value) = (String::from("event_triggers"), String::from("off"));
+            config.parameters.insert(name, value);
+        }
         let account = &self.old.account;
         self.paths.clear(account).await?;
         config.write(&self.paths, account, &Modules::default(), Some(false))?;
         self.run(&self.paths, |old| self.pg_upgrade(old, &[]))
             .await?;
         let new = start_privately(&self.new, &self.place, later).await?;
+        if self.old.install.version().major < KEPT_SINCE {
+            subscriptions.restore(&new).await?;
+        }
         confirm_census(&new, &census).await?;
         new.stop(StopMode::Fast, PRIVATE_WAIT).await.map(drop)
     }
