@@ -142,6 +142,45 @@ def test_large_rows_and_statements_that_mean_their_user_arrive_on_the_green_side
     shop.ask("grant later to analyst")
 
 
+def test_versioned_rows_arrive_on_a_mariadb_whose_timestamps_end_later(make_region):
+    source = Instance(open_region(make_region, "mariadb", ["11.8"]), "mariadb", series="10.11")
+    shop, last = source.database, "2038-01-19 03:14:07.999999"
+    shop.ask("create table prices (n int primary key, note text, until timestamp(6) null) with system versioning")
+    shop.ask("""create table rates (ended timestamp(6) as row end, began timestamp(6) as row start, n int,
+        period for system_time (began, ended)) with system versioning""")
+    shop.ask("insert into prices values (1, 'a', %s), (2, null, null)", last)
+    shop.ask("insert into rates (n) values (1), (2)")
+    deployment = Deployment(source, **source.target("11.8")).provisioned()
+    for table in ("prices", "rates"):
+        shop.ask(f"update {table} set n = 3 where n = 1")
+        shop.ask(f"delete from {table} where n = 2")
+        shop.ask(f"insert into {table} (n) values (4)")
+    shop.ask("set statement system_versioning_alter_history = keep for alter table prices add more decimal(9, 2)")
+    shop.ask("insert into prices values (5, 'b', %s, 1.5)", last)
+    deployment.switch_over()
+    shop.wait("select version() like '11.8%%'", 1)
+    assert shop.one("select group_concat(n order by n) from prices where until = %s", last) == "3,5"
+    assert shop.one("select group_concat(n order by n) from rates") == "3,4"
+    assert shop.one("select count(*) from prices for system_time all") == 5
+
+
+def test_a_replicas_delay_goes_along_and_its_filters_must(make_region):
+    source = create_source(make_region, "mariadb")
+    replica, own = source.reader(), source.group("own", source.offered(), {"replicate-ignore-db": "hr", "read_only": "0"})
+    replica.ask("call mysql.rds_set_source_delay(3600)")
+    source.rds.modify("shop-2", **own)
+    deployment = Deployment(source, **source.target()).provisioned()
+    refusal = error_of(source.api.switchover_blue_green_deployment, **deployment.named)[2]
+    assert "shop-2 has read_only = 0, replicate_ignore_db" in refusal
+    successor = deployment.name("Target").replace("shop", "shop-2")
+    source.rds.wait_available(successor)
+    source.rds.modify(successor, **own)
+    deployment.switch_over()
+    with source.connect("shop-2").connect() as session:
+        assert session.row("show replica status")["SQL_Delay"] == 3600
+    assert "Writes to the read replica shop-2 were not copied" in str(source.api.describe_events()["Events"])
+
+
 def test_a_write_to_the_green_side_stops_the_switchover(make_region):
     source = create_source(make_region)
     deployment = Deployment(source).provisioned()

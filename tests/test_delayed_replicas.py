@@ -58,6 +58,15 @@ def promote(source, name):
     assert not [message for message in events_of(source, name) if "damaged" in message]
 
 
+def restored_snapshot(source, name):
+    named, copy = {"DBSnapshotIdentifier": name}, f"{name}-copy"
+    once_available(source.api, source.api.create_db_snapshot, DBInstanceIdentifier=name, **named)
+    source.api.get_waiter("db_snapshot_available").wait(**named, WaiterConfig={"Delay": 1, "MaxAttempts": 120})
+    source.api.restore_db_instance_from_db_snapshot(DBInstanceIdentifier=copy, **named)
+    source.rds.wait_available(copy)
+    return source.connect(copy)
+
+
 def events_of(source, name):
     events = source.api.describe_events(SourceIdentifier=name, SourceType="db-instance")["Events"]
     return [event["Message"] for event in events]
@@ -95,6 +104,8 @@ def test_a_dropped_table_outlasts_restarts_a_failover_and_the_promotion_of_a_pau
     reboot(source, "late")
     reboot(source, source.name, ForceFailover=True)
     assert is_late(source, late)
+    assert restored_snapshot(source, "late").one("select sum(n) from precious") == 1
+    rds.ask_delete("late-copy")
 
     late.ask(source.pick("select pg_wal_replay_pause()", "call mysql.rds_stop_replication"))
     wait_replication(rds, "late", "stopped")
@@ -166,10 +177,16 @@ def run_to_stop_points(source, replica):
         assert "reached the stop point" in said
         return replica.one("select count(*) from ledger")
 
+    def relay_log_bytes():
+        with replica.connect() as session:
+            return session.row("show replica status")["Relay_Log_Space"]
+
     first, second, third = map(add, (1, 2, 3))
     shop.ask("drop table ledger")
     file, position, gtid = third
     inside = shop.ask(f"show binlog events in '{file}' from {position} limit 2")[1][1]
+    shop.ask("create table bulk as select repeat('x', 100000) as filler")
+    until(lambda: relay_log_bytes() > 100_000, 30, "the replica has received it all")
     for point, why in [
         ((file, inside), "inside a transaction"),
         ((file, position + 1), "does not have"),
@@ -184,6 +201,7 @@ def run_to_stop_points(source, replica):
     with pytest.raises(shop.ERRORS, match="on a read replica"):
         shop.ask("call mysql.rds_start_replication_until(%s, %s)", file, position)
     assert replica.one("select count(*) from ledger") == 0
+    assert relay_log_bytes() > 100_000, "a refusal keeps the relay log"
 
     assert run_to(*first[:2]) == 1
     assert run_to(second[2]) == 2

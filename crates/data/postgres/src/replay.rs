@@ -55,8 +55,28 @@ impl PostgresServer {
         is_marked: bool,
     ) -> Result<(), EngineError> {
         let survey = self.read_log(control, move |wal, backup| wal.survey(backup, to));
-        self.recover(config, survey.await?, to.filter(|_| is_marked))
-            .await
+        let survey = survey.await?;
+        // If no transaction follows the restore's target time, pass that time itself. The server then reports that the WAL ends
+        // too early.
+        let late = to.filter(|_| is_marked);
+        let target =
+            (survey.last.map(target_at)).or(late.map(|to| ("recovery_target_time", timestamp(to))));
+        self.recover(config, &survey, target).await
+    }
+
+    /// Recovers a copy of a read replica as far as that had replayed. The copy has whole segments of WAL, and so also what a
+    /// delayed or paused replica had received and was to keep out.
+    ///
+    /// # Errors
+    /// As [`PostgresServer::replay`].
+    pub async fn replay_to_end_of_backup(
+        &self,
+        config: PostgresConfig,
+        control: &ControlData,
+    ) -> Result<(), EngineError> {
+        let survey = self.read_log(control, |wal, backup| wal.survey(backup, None));
+        let target = ("recovery_target", String::from("immediate"));
+        self.recover(config, &survey.await?, Some(target)).await
     }
 
     /// As [`PostgresServer::replay`], up to the snapshot at which checksums were taken. They are marked as uncertain if the log
@@ -77,10 +97,10 @@ impl PostgresServer {
         let read = self.read_log(control, move |wal, backup| {
             Ok((wal.survey(backup, None)?, wal.last_seen(backup, &seen)?))
         });
-        let (mut survey, last) = read.await?;
-        survey.last = Some(last.at.ok_or_else(unreached)?);
+        let (survey, last) = read.await?;
+        let target = target_at(last.at.ok_or_else(unreached)?);
         sums.doubt(|_| last.has_others);
-        self.recover(config, survey, None).await
+        self.recover(config, &survey, Some(target)).await
     }
 
     async fn read_log<T: Send + 'static>(
@@ -98,19 +118,13 @@ impl PostgresServer {
     async fn recover(
         &self,
         mut config: PostgresConfig,
-        survey: Survey,
-        to: Option<UnixMillis>,
+        survey: &Survey,
+        target: Option<(&str, String)>,
     ) -> Result<(), EngineError> {
         self.account()
             .chown_tree(&self.paths().data().join(LOG_FOLDER))?;
         config.waits_for_upstream = true;
         raise_to(&mut config.parameters, &survey.limits);
-        let target = match survey.last {
-            Some(last) => Some(("recovery_target_lsn", last.to_string())),
-            // No transaction follows the restore's target time. Pass that time itself, so that the server reports that the WAL ends
-            // too early.
-            None => to.map(|to| ("recovery_target_time", timestamp(to))),
-        };
         if let Some(target) = target {
             let settings = [target, ("recovery_target_action", String::from("promote"))];
             let settings = settings.map(|(name, value)| (name.to_owned(), value));
@@ -129,6 +143,10 @@ impl PostgresServer {
         running.stop(StopMode::Fast, STOP_MAX).await?;
         Ok(())
     }
+}
+
+fn target_at(last: WalPosition) -> (&'static str, String) {
+    ("recovery_target_lsn", last.to_string())
 }
 
 /// Prepares the restored WAL files for replay, and scans them. Blocks.

@@ -1,7 +1,8 @@
 //! The parameters that an instance's engine should run with, and whether it does.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_control::{CatalogError, View};
 use quorate_engines::SettingsTaken;
 use quorate_postgres::raise_to;
 use sha2::{Digest, Sha256};
@@ -119,6 +120,33 @@ pub fn parameters_in_force(instance: &Instance, group: Option<&ParameterGroup>) 
     let applied = &instance.parameters_applied;
     WantedParameters::of(instance, group)
         .is_ok_and(|wanted| !applied.pending_reboot && applied.digest == wanted.digest())
+}
+
+/// The parameter that lets clients write to a read replica, as [`replica_settings`] names it.
+pub(crate) const WRITABLE: &str = "read_only = 0";
+
+/// The parameters of a group that make a read replica differ from its source: a delay, filters, or writes of its own.
+pub(crate) fn replica_settings(view: &View, group: &str) -> Result<BTreeSet<String>, CatalogError> {
+    let group = view.read::<ParameterGroup>(group)?;
+    let settings = group.into_iter().flat_map(|group| group.record.settings);
+    let named = settings.filter_map(|(name, setting)| {
+        let is_off = ["", "0", "off"].contains(&setting.value.to_ascii_lowercase().as_str());
+        if name == "read_only" {
+            return is_off.then(|| WRITABLE.to_owned());
+        }
+        let differs = name == quorate_postgres::APPLY_DELAY || quorate_mysql::is_filter(&name);
+        (differs && !is_off).then(|| name.replace('-', "_"))
+    });
+    Ok(named.collect())
+}
+
+/// The [`replica_settings`] that a read replica loses when it goes from the first group to the second.
+pub(crate) fn lost_replica_settings(
+    view: &View,
+    [from, to]: [&str; 2],
+) -> Result<Vec<String>, CatalogError> {
+    let (own, next) = (replica_settings(view, from)?, replica_settings(view, to)?);
+    Ok(own.difference(&next).cloned().collect())
 }
 
 /// The message of the event for a parameter that has no effect.

@@ -188,6 +188,14 @@ pub(crate) trait InstanceEngine: Sync {
         sums: Option<&mut Checksums>,
     ) -> Result<(), StepError>;
 
+    /// Keeps the log that a read replica had received, and not applied, out of its restored snapshot in the folder `place`.
+    async fn drop_unapplied(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        place: &MemberPaths,
+    ) -> Result<(), StepError>;
+
     /// Verifies the restored data in the folder `place`: starts a server on it, compares it with the source's checksums, and reads
     /// all data.
     async fn scan_through(

@@ -24,11 +24,11 @@ impl Member {
         restore: &Restore,
     ) -> Result<(), StepError> {
         let place = self.fetch(assignment, restore).await?;
+        let engine = assignment.engine();
         if let Some(log) = &restore.log {
-            assignment
-                .engine()
-                .replay(self, assignment, &place, log, None)
-                .await?;
+            engine.replay(self, assignment, &place, log, None).await?;
+        } else if self.restores_replica(assignment)? {
+            engine.drop_unapplied(self, assignment, &place).await?;
         }
         Ok(self.paths.take_image(&self.replaced_at_creation())?)
     }

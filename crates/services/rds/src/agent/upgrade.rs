@@ -23,8 +23,8 @@ use crate::agent::scrub::is_intact;
 use crate::agent::upgrading::{Phase, Upgrading};
 use crate::decide::member::MemberFacts;
 use crate::model::{
-    Desired, EngineState, EventCategory, Instance, MajorUpgrade, Order, ParameterGroup, Role,
-    Snapshot, SnapshotStatus, Status, UpgradeStage,
+    Desired, EngineState, EventCategory, Instance, MajorUpgrade, ParameterGroup, Role, Snapshot,
+    SnapshotStatus, UpgradeStage,
 };
 use crate::parameters::WantedParameters;
 
@@ -299,14 +299,7 @@ impl Member {
                     // A failover has happened: the new primary runs the upgrade itself, so leave the record unchanged.
                     return;
                 }
-                instance.upgrade = None;
-                instance.status = Status::Available;
-                if was_stopped {
-                    // The server was stopped for the abandoned upgrade. Report its restart as a reboot, which ends when it serves
-                    // again.
-                    instance.order = Some(Order::Reboot);
-                    instance.status = Status::Rebooting;
-                }
+                instance.abandon_upgrade(was_stopped);
             })
             .await?;
         self.rebooting |= was_stopped;

@@ -12,6 +12,7 @@ use crate::clusters::records::member_endpoint_id;
 use crate::events::ResourceOwner;
 use crate::model::{Access, Instance};
 use crate::offerings::is_major_upgrade;
+use crate::parameters::{WRITABLE, replica_settings};
 
 /// The controller of blue/green deployments, which advances them through their stages.
 pub struct DeploymentController {
@@ -95,7 +96,12 @@ impl DeploymentController {
                 let mut record = Deployment { stage: Stage::Completed, ..deployment.clone() };
                 let arn = |name| format!("arn:aws:rds:{}:{}:{}:{name}", self.owner.region, self.owner.account, blue.kind());
                 (record.blue.arn, record.green.arn) = (arn(old_name.as_str()), arn(blue.name()));
-                let news = format!("Switchover completed. The former blue side is {old_name}, and is read-only.");
+                let mut news = format!("Switchover completed. The former blue side is {old_name}, and is read-only.");
+                for replica in blue.replicas(view)? {
+                    if replica_settings(view, &replica.record.settings.parameter_group)?.contains(WRITABLE) {
+                        news += &format!(" Writes to the read replica {} were not copied: they stay on the former blue side.", replica.id);
+                    }
+                }
                 return Ok(Some(pair.add_event(&self.owner, txn.replace(&pair.stored, &record), &news)));
             }
             _ => {}

@@ -5,7 +5,8 @@ use quorate_control::{CatalogError, Stored, Txn, View};
 
 use super::{Deployment, Side, Stage};
 use crate::events::{ResourceOwner, cluster_event, instance_event};
-use crate::model::{Access, EventCategory};
+use crate::model::{Access, EventCategory, Instance};
+use crate::parameters::lost_replica_settings;
 use crate::proxies::Drain;
 
 /// A blue/green deployment with its blue and green databases (sides). A side is none once it is deleted.
@@ -94,12 +95,31 @@ impl Pair {
             .parts(view)?
             .into_iter()
             .find(|name| !theirs.contains(&self.stored.record.green_name(name)));
-        Ok(lacking.map(|name| {
-            format!(
-                "{name} has no counterpart: add {} to the green side.",
-                self.stored.record.green_name(&name)
-            )
-        }))
+        if let Some(name) = lacking {
+            let other = self.stored.record.green_name(&name);
+            return Ok(Some(format!(
+                "{name} has no counterpart: add {other} to the green side."
+            )));
+        }
+        for replica in blue.replicas(view)? {
+            let other = self.stored.record.green_name(&replica.id);
+            let Some(successor) = view.read::<Instance>(&other)? else {
+                continue;
+            };
+            let (own, next) = (&replica.record, &successor.record);
+            let groups = [own, next].map(|it| it.settings.parameter_group.as_str());
+            let mut lost = lost_replica_settings(view, groups)?;
+            if own.replica_delay_s > Some(0) && next.replica_delay_s <= Some(0) {
+                lost.push(String::from("a source delay"));
+            }
+            if !lost.is_empty() {
+                let (name, lost) = (&replica.id, lost.join(", "));
+                return Ok(Some(format!(
+                    "The read replica {name} has {lost}: give that to {other} too, or take it from {name}."
+                )));
+            }
+        }
+        Ok(None)
     }
 
     /// Adds to `txn` the changes that turn this deployment and its two databases into `next`. They commit only if all three records

@@ -144,7 +144,7 @@ fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
 }
 
 /// Plans the cleanup of snapshots whose instance is deleted. Automated ones are removed, as are initial snapshots of deleted
-/// replicas. A pending snapshot will never be taken.
+/// replicas. A pending snapshot fails, also if its instance does not start: a deletion or a stop may wait for it.
 pub(super) fn plan_orphans(world: &World) -> Vec<Plan> {
     let is_there = |id: &String| {
         let mut instances = world.instances.iter().map(|stored| &stored.record);
@@ -170,23 +170,30 @@ pub(super) fn plan_orphans(world: &World) -> Vec<Plan> {
                 .iter()
                 .any(|follower| follower.record.replica == record.replica);
         let is_nobodys = record.automated || record.replica.is_some();
-        if record.status == SnapshotStatus::Deleting || (has_source && is_wanted) {
+        let mut instances = world.instances.indexed(&record.instance_resource_id);
+        let is_pending = record.status == SnapshotStatus::Creating
+            && record.copied_from.is_none()
+            && record.replica.is_none();
+        if is_pending && instances.any(|it| it.record.has_failed_primary()) {
+            Some(plan_failure(world, snapshot, "does not start"))
+        } else if record.status == SnapshotStatus::Deleting || (has_source && is_wanted) {
             None
         } else if is_nobodys {
             plan_end(world, snapshot)
         } else {
-            (record.status == SnapshotStatus::Creating).then(|| plan_failure(world, snapshot))
+            (record.status == SnapshotStatus::Creating)
+                .then(|| plan_failure(world, snapshot, "was deleted"))
         }
     };
     world.snapshots.iter().filter_map(plan).collect()
 }
 
-fn plan_failure(world: &World, snapshot: &Stored<Snapshot>) -> Plan {
+fn plan_failure(world: &World, snapshot: &Stored<Snapshot>, why: &str) -> Plan {
     let record = Snapshot {
         status: SnapshotStatus::Failed,
         ..snapshot.record.clone()
     };
-    let message = "Manual snapshot failed: its DB instance was deleted";
+    let message = &format!("{} snapshot failed: its DB instance {why}", record.word());
     let owner = &world.config.owner;
     let category = EventCategory::Failure;
     let (id, event) = instance_snapshot_event(world.now, owner, &snapshot.id, message, category);

@@ -19,6 +19,8 @@ mod succession;
 mod trial;
 mod upgrade;
 mod upkeep;
+#[cfg(test)]
+mod walk;
 mod world;
 
 pub use config::ControllerConfig;

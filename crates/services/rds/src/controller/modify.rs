@@ -157,6 +157,9 @@ fn take(
         .iops
         .or(settings.iops.filter(|_| pending.storage_type.is_none()));
     set_plain(settings, pending.clone());
+    if !settings.multi_az && record.order.as_ref().is_some_and(Order::needs_standby) {
+        record.order = Some(Order::Reboot);
+    }
     replace(&mut settings.class, pending.class);
     replace(&mut settings.storage_type, pending.storage_type);
     replace(&mut settings.engine_version, pending.engine_version);

@@ -38,6 +38,7 @@ pub(crate) fn plan_instance(world: &World, stored: &Stored<Instance>) -> Option<
         return plan_removal(world, stored);
     }
     plan_last_snapshot(world, stored)
+        .or_else(|| plan_deletion(world, stored))
         .or_else(|| plan_primary(world, stored))
         .or_else(|| plan_resumption(world, stored))
         .or_else(|| plan_failover(world, stored))
@@ -221,6 +222,7 @@ fn plan_last_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> 
         Some(SnapshotStatus::Available) => {
             record.desired = match record.status {
                 Status::Stopping => Desired::Stopped,
+                _ if is_copied(world, stored) => Desired::Running,
                 _ => Desired::Deleted,
             };
             Some(change(
@@ -243,6 +245,25 @@ fn plan_last_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> 
             Some(change(world, stored, &record, &events, message))
         }
     }
+}
+
+/// Whether a new read replica still needs this instance. It is promoted when its source goes, so it must have the data by then.
+fn is_copied(world: &World, stored: &Stored<Instance>) -> bool {
+    let mut replicas = world.replicas(&stored.id);
+    replicas.any(|it| it.record.copies_from(&stored.id)) && !stored.record.has_failed_primary()
+}
+
+/// Begins a deletion that has waited for new read replicas.
+fn plan_deletion(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+    let instance = &stored.record;
+    let waits = instance.status == Status::Deleting && instance.final_snapshot.is_none();
+    (waits && !is_copied(world, stored)).then(|| {
+        let record = Instance {
+            desired: Desired::Deleted,
+            ..instance.clone()
+        };
+        change(world, stored, &record, &[], "no new replica needs it")
+    })
 }
 
 /// Whether a planned failover should wait, because clients would stall while the standby applies its backlog of received log.
@@ -283,6 +304,8 @@ fn plan_promotion(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     record.source = None;
     record.upgrade = None;
     record.status = Status::Modifying;
+    // If it has no copy of its source, it must fail, and not begin with an empty database.
+    record.topology.serving.get_or_insert(record.topology.epoch);
     record.topology.epoch = record.topology.epoch.next();
     let events = [(
         "Promoted Read Replica to a standalone database instance",

@@ -9,6 +9,7 @@ use crate::decide::upgrade::{
     ReplicaStep, UpgradeStep, decide_replica, decide_upgrade, replicas_behind,
 };
 use crate::model::{EventCategory, Instance, MajorUpgrade, PendingChanges, Status, UpgradeStage};
+use crate::parameters::lost_replica_settings;
 
 /// The major upgrade that these pending changes start, if any. Its version is then not applied as a plain setting.
 pub(super) fn begun_upgrade(pending: &mut PendingChanges) -> Option<MajorUpgrade> {
@@ -64,6 +65,7 @@ pub(super) fn plan_replica_upgrade(world: &World, stored: &Stored<Instance>) -> 
     let is_able = instance.status == Status::Available || instance.status == Status::StorageFull;
     match decide_replica(instance, &source.record)? {
         ReplicaStep::Join(upgrade) => {
+            let warning = delay_warning(world, instance, &upgrade.parameter_group);
             record.upgrade = Some(upgrade);
             if is_able {
                 record.status = Status::Upgrading;
@@ -71,7 +73,8 @@ pub(super) fn plan_replica_upgrade(world: &World, stored: &Stored<Instance>) -> 
             // This is AWS's event message.
             let message =
                 "Waiting for the DB engine version upgrade to finish on the primary DB instance.";
-            let events = [(message, EventCategory::Maintenance)];
+            let messages = std::iter::once(message).chain(warning.as_deref());
+            let events = Vec::from_iter(messages.map(|it| (it, EventCategory::Maintenance)));
             let what = "upgraded with its source";
             Some(change(world, stored, &record, &events, what))
         }
@@ -86,6 +89,17 @@ pub(super) fn plan_replica_upgrade(world: &World, stored: &Stored<Instance>) -> 
             Some(change(world, stored, &record, &events, what))
         }
     }
+}
+
+/// The event for a read replica whose parameter group in the later version lacks its delay.
+fn delay_warning(world: &World, replica: &Instance, next: &str) -> Option<String> {
+    let lost = lost_replica_settings(&world.view, [&replica.settings.parameter_group, next])
+        .inspect_err(|error| tracing::warn!(%error, "a replica's parameter groups cannot be read"))
+        .ok()?;
+    let lost = lost.first()?;
+    Some(format!(
+        "The read replica gets the parameter group {next}, which lacks {lost}: give it a group with that after the upgrade"
+    ))
 }
 
 /// Plans the next step of the upgrade that is under way. The primary's agent does the rest.

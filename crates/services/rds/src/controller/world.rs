@@ -206,6 +206,18 @@ pub(super) mod tests {
         see(region, vec![session])
     }
 
+    /// A controller's snapshot of a region whose nodes are all alive.
+    pub(in crate::controller) fn poll_alive(region: &Region) -> World {
+        let session = |zone| Session {
+            node: format!("us-east-1{zone}-1").parse().unwrap(),
+            alive: true,
+            ended_ms: None,
+            silent_ms: Some(0),
+            observed: Observations::default(),
+        };
+        see(region, ['a', 'b', 'c'].map(session).into())
+    }
+
     fn see(region: &Region, sessions: Vec<Session>) -> World {
         let config = ControllerConfig {
             owner: ResourceOwner {

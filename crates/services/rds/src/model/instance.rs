@@ -10,8 +10,8 @@ use quorate_control::{EndpointAddress, Record};
 
 use super::Access;
 use crate::model::{
-    ClusterForm, KeyLock, MajorUpgrade, PasswordVerifier, Restore, Settings, Status, StorageState,
-    Tag, Topology,
+    ClusterForm, KeyLock, MajorUpgrade, MemberState, PasswordVerifier, Restore, Settings, Status,
+    StorageState, Tag, Topology,
 };
 use crate::offerings::Program;
 
@@ -187,6 +187,17 @@ pub enum Order {
     HandOver,
 }
 
+impl Order {
+    /// Whether it ends only when a standby takes over.
+    #[must_use]
+    pub fn needs_standby(&self) -> bool {
+        matches!(
+            self,
+            Order::RebootWithFailover | Order::RenewStandby | Order::HandOver
+        )
+    }
+}
+
 /// Whether a DB instance should be running, stopped or deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Desired {
@@ -212,12 +223,28 @@ impl Instance {
         self.source.is_some() && self.access.is_open()
     }
 
+    /// Whether it is a read replica that is still being made from the instance `source`.
+    #[must_use]
+    pub fn copies_from(&self, source: &str) -> bool {
+        self.source.as_deref() == Some(source)
+            && self.status == Status::Creating
+            && self.access.is_open()
+    }
+
+    /// Whether the primary's engine does not start, or its data is lost.
+    #[must_use]
+    pub fn has_failed_primary(&self) -> bool {
+        let primary = self.topology.primary_member();
+        primary.is_some_and(|member| member.state == MemberState::Failed)
+    }
+
     /// Whether a change waits for a standby. That may never be built, so the user can still take a snapshot or turn Multi-AZ off.
     #[must_use]
     pub fn awaits_standby(&self) -> bool {
         let is_changing = matches!(
             self.status,
             Status::Modifying
+                | Status::Rebooting
                 | Status::Renaming
                 | Status::ResettingMasterCredentials
                 | Status::Upgrading
@@ -227,7 +254,20 @@ impl Instance {
             && self.settings.multi_az
             && self.topology.is_serving()
             && !self.topology.in_sync
-            && self.order.is_none()
+            && self.order.as_ref().is_none_or(Order::needs_standby)
+    }
+
+    /// Ends a major upgrade without effect. If the engine `was_stopped` for it, its restart shows as a reboot.
+    pub fn abandon_upgrade(&mut self, was_stopped: bool) {
+        self.upgrade = None;
+        if was_stopped {
+            self.order = Some(Order::Reboot);
+        }
+        self.status = match self.status {
+            Status::Deleting => Status::Deleting,
+            _ if was_stopped => Status::Rebooting,
+            _ => Status::Available,
+        };
     }
 
     /// Builds the catalog record of a new DB instance, in the status `creating`.

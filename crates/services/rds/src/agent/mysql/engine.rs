@@ -280,6 +280,16 @@ impl InstanceEngine for Mysql {
         }?)
     }
 
+    async fn drop_unapplied(
+        &self,
+        _member: &Member,
+        _assignment: &Assignment,
+        _place: &MemberPaths,
+    ) -> Result<(), StepError> {
+        // A restored server never applies a relay log.
+        Ok(())
+    }
+
     async fn scan_through(
         &self,
         member: &Member,

@@ -286,6 +286,17 @@ impl InstanceEngine for Postgres {
         }?)
     }
 
+    async fn drop_unapplied(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        place: &MemberPaths,
+    ) -> Result<(), StepError> {
+        member.prepare_place(place)?;
+        let (server, config, control) = member.aside_postgres(assignment, place).await?;
+        Ok(server.replay_to_end_of_backup(config, &control).await?)
+    }
+
     async fn scan_through(
         &self,
         member: &Member,

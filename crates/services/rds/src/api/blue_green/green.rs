@@ -124,6 +124,7 @@ async fn of_instance(
     deployment.green.resource_id.clone_from(&green.resource_id);
     for replica in replicas {
         let mut later = copy(context, &replica.record)?;
+        later.replica_delay_s = replica.record.replica_delay_s;
         adapt(
             context,
             &deployment.target,

@@ -7,7 +7,8 @@ use crate::api::instance::lifecycle::write;
 use crate::api::{Context, RdsError, Reply, Result, refused, snapshot};
 use crate::model::{Desired, Instance, InstanceBackup, KeyLock, Retained, Status};
 
-/// `DeleteDBInstance`. An instance with a final snapshot is deleted once that is taken.
+/// `DeleteDBInstance`. An instance with a final snapshot is deleted once that is taken, and one with a new read replica
+/// once that has its data.
 pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     const SNAPSHOT: &str = "FinalDBSnapshotIdentifier";
     let params = &context.params;
@@ -30,7 +31,10 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
             instance.desired = Desired::Running;
             txn
         } else {
-            instance.desired = Desired::Deleted;
+            let mut replicas = fleet.instances.indexed(&stored.id);
+            if !replicas.any(|it| it.record.copies_from(&stored.id)) {
+                instance.desired = Desired::Deleted;
+            }
             Txn::new()
         };
         let txn = retain_backups(context, &stored, txn).await?;
@@ -70,7 +74,10 @@ async fn retain_backups(context: &Context<'_>, stored: &Stored<Instance>, txn: T
 
 pub(crate) fn check(stored: &Stored<Instance>, skips: bool, snapshot: Option<&str>) -> Result<()> {
     let instance = &stored.record;
-    if instance.desired == Desired::Deleted || instance.final_snapshot.is_some() {
+    if instance.status == Status::Deleting
+        || instance.desired == Desired::Deleted
+        || instance.final_snapshot.is_some()
+    {
         return Err(RdsError::InvalidInstanceState(format!(
             "Instance {} is already being deleted.",
             stored.id
@@ -88,7 +95,7 @@ pub(crate) fn check(stored: &Stored<Instance>, skips: bool, snapshot: Option<&st
                 "FinalDBSnapshotIdentifier can not be specified when deleting a replica instance",
             );
         }
-        Some(_) if !instance.topology.is_serving() => {
+        Some(_) if !instance.topology.is_serving() || instance.status == Status::Failed => {
             return Err(RdsError::InvalidInstanceState(format!(
                 "Instance {} is in {} state: a final snapshot cannot be taken.",
                 stored.id, instance.status

@@ -13,5 +13,4 @@ mod snapshots;
 mod tokens;
 mod unavailable;
 mod upgrades;
-mod way_out;
 pub(crate) mod world;
