@@ -12,12 +12,14 @@ import pytest
 from harness import faults, processes
 from harness.aurora import Clusters
 from harness.aws import Rds
+from harness.blue_green import open_region
 from harness.damage import content, flip, overwrite
 from harness.damage_steps import (
     ROWS,
     assert_both_copies_have_all,
     copies,
     data_of,
+    make_shop,
     retired,
     scrub_cleanly,
     shops,
@@ -162,6 +164,27 @@ def test_a_table_whose_file_goes_back_is_found_before_the_start(region, rds, sho
     rds.wait_event(database.identifier, "sales.ibd is missing or outdated")
     wait_rebuilt(database)
     assert_both_copies_have_all(database)
+
+
+def test_mysql_finds_a_file_that_goes_back_before_its_version_is_recorded(make_region):
+    region = open_region(make_region, "mysql", ["8.4"], standby_replace_after_ms=600_000)
+    database = make_shop(Rds(region), "shop", "mysql")
+    database.ask("delete from sales where n = 1")
+    file = table_file(database, "primary")
+    region.stop()
+    before = {path: content(path) for path in (file, file.parents[2] / "checkpoint.json")}
+    region.start()
+    database.serves()
+    faults.wait_in_sync(region, "shop")
+    database.ask("insert into sales values (1, 'x')")
+    region.stop()
+    for path, earlier in before.items():
+        path.write_bytes(earlier)
+    region.start()
+    Rds(region).wait_event("shop", "sales.ibd is missing or outdated")
+    wait_rebuilt(database)
+    assert_both_copies_have_all(database)
+    region.close()
 
 
 def test_a_file_that_no_backup_could_read_is_mended(shop):

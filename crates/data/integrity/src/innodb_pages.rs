@@ -69,7 +69,7 @@ impl PageFormat for InnodbPages {
     }
 }
 
-fn passes_crc32(page: &[u8]) -> bool {
+pub(crate) fn passes_crc32(page: &[u8]) -> bool {
     /// The types of the pages that MySQL compresses or encrypts as it writes them.
     const TRANSFORMED: Range<u64> = 14..18;
     const NO_CHECKSUM: u64 = 0xDEAD_BEEF;

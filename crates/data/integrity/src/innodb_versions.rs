@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::checkpoint_extent::{absent_as_none, open};
+use crate::doublewrite::checkpointed_pages;
 use crate::innodb_pages::{InnodbPages, PAGE_BYTES};
 use crate::log_scan::big_endian;
 use crate::pages::{BadPage, PageFault, PageFormat};
@@ -20,24 +21,27 @@ const SAMPLED_PAGES: u64 = 16;
 
 /// The header of a page that has been written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-struct PageHeader {
-    position: u64,
+pub(crate) struct PageHeader {
+    pub(crate) position: u64,
     number: u64,
     space: u64,
 }
 
 impl PageHeader {
+    pub(crate) fn of(page: &[u8]) -> PageHeader {
+        PageHeader {
+            position: big_endian(&page[16..24]),
+            number: big_endian(&page[4..8]),
+            space: big_endian(&page[34..38]),
+        }
+    }
+
     /// None for a page that is blank, or lies beyond the file's end.
     fn read(file: &File, number: u64) -> io::Result<Option<PageHeader>> {
         let mut bytes = [0; 38];
         let read = absent_as_none(file.read_exact_at(&mut bytes, number * PAGE_BYTES as u64))?;
-        let header = PageHeader {
-            position: big_endian(&bytes[16..24]),
-            number: big_endian(&bytes[4..8]),
-            space: big_endian(&bytes[34..38]),
-        };
         Ok(read
-            .and(Some(header))
+            .and(Some(PageHeader::of(&bytes)))
             .filter(|it| it.position > 0 && it.number == number))
     }
 }
@@ -60,7 +64,7 @@ impl TableVersion {
         }
         let file = open(path)?;
         if known
-            .map(|known| known.lost_page(&file))
+            .map(|known| known.lost_page(&file, &[]))
             .transpose()?
             .flatten()
             .is_some()
@@ -87,12 +91,13 @@ impl TableVersion {
         }))
     }
 
-    /// A blank page proves nothing: the server may wipe one that it has freed.
-    fn lost_page(self, file: &File) -> io::Result<Option<u64>> {
+    /// `written` are further pages, of any table. A blank page proves nothing: the server may wipe one that it has freed.
+    fn lost_page(self, file: &File, written: &[PageHeader]) -> io::Result<Option<u64>> {
         if PageHeader::read(file, 0)?.is_none_or(|first| first.space != self.first.space) {
             return Ok(None);
         }
-        for known in [self.first, self.newest] {
+        let own = written.iter().filter(|it| it.space == self.first.space);
+        for known in [&self.first, &self.newest].into_iter().chain(own) {
             if PageHeader::read(file, known.number)?
                 .is_some_and(|now| now.position < known.position)
             {
@@ -136,9 +141,11 @@ impl InnodbVersions {
     pub fn losses(&self, data: &Path) -> io::Result<Vec<BadPage>> {
         let mut lost = Vec::new();
         if fs::metadata(data)?.ino() == self.folder {
+            let written = checkpointed_pages(data)?;
             for (file, version) in &self.tables {
-                let page =
-                    absent_as_none(open(&data.join(file)).and_then(|it| version.lost_page(&it)))?;
+                let page = absent_as_none(
+                    open(&data.join(file)).and_then(|it| version.lost_page(&it, &written)),
+                )?;
                 lost.extend(page.flatten().map(|page| BadPage {
                     file: file.clone(),
                     page,

@@ -7,6 +7,7 @@ mod append_only;
 mod aria_pages;
 mod binlog;
 mod checkpoint_extent;
+mod doublewrite;
 mod innodb_pages;
 mod innodb_versions;
 mod log_scan;

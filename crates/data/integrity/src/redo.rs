@@ -8,6 +8,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use crate::LogScan;
+use crate::checkpoint_extent::absent_as_none;
 use crate::log_scan::{big_endian, ends_with_checksum};
 
 /// How far beyond a bad record intact ones are looked for.
@@ -165,7 +166,18 @@ const BLOCK_BYTES: u64 = 512;
 const BLOCKS_AT: u64 = 2_048;
 
 /// MySQL's files: each has a header, and blocks that carry their number, their used length and a checksum.
-fn scan_mysql(folder: &Path) -> io::Result<Option<LogScan>> {
+/// The LSN of MySQL's last checkpoint; none for MariaDB. Blocks.
+pub(crate) fn mysql_checkpoint(data: &Path) -> io::Result<Option<u64>> {
+    // A running server renames these files.
+    let read = absent_as_none(read_headers(&data.join("#innodb_redo")))?;
+    Ok(read.and_then(|(_, checkpoint)| checkpoint))
+}
+
+/// MySQL's redo files, each with its first LSN.
+type RedoFiles = Vec<(u64, ChunkedFile)>;
+
+/// Also returns the last checkpoint.
+fn read_headers(folder: &Path) -> io::Result<(RedoFiles, Option<u64>)> {
     const FORMAT: u64 = 6;
     let (mut files, mut checkpoint) = (Vec::new(), None);
     for entry in fs::read_dir(folder)? {
@@ -185,7 +197,11 @@ fn scan_mysql(folder: &Path) -> io::Result<Option<LogScan>> {
         }
         files.push((first_lsn, file));
     }
-    let Some(checkpoint) = checkpoint.filter(|lsn| *lsn > 0) else {
+    Ok((files, checkpoint.filter(|lsn| *lsn > 0)))
+}
+
+fn scan_mysql(folder: &Path) -> io::Result<Option<LogScan>> {
+    let (mut files, Some(checkpoint)) = read_headers(folder)? else {
         return Ok(None);
     };
     // The used bytes of the intact block that begins at an LSN.
