@@ -99,23 +99,22 @@ impl Member {
         self.host
             .unstartable
             .send_modify(|all| drop(all.insert(self.id.clone(), failing.why.clone())));
-        if failing.is_notified {
-            return Ok(());
-        }
         let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
         let message = format!(
             "The engine of {name} does not start and will be retried: {}",
             failing.why
         );
-        self.host.record_event(cache, &message).await?;
+        if !failing.is_notified {
+            self.host.record_event(cache, &message).await?;
+            failing.is_notified = true;
+        }
+        // At each failure, as a change may have begun since the first.
         let note = |cache: &mut Cache| {
             if matches!(cache.status, Status::Modifying | Status::Rebooting) {
-                cache.status_detail = Some(message.clone());
+                cache.status_detail.get_or_insert_with(|| message.clone());
             }
         };
-        self.host.change(cache, None, note).await?;
-        failing.is_notified = true;
-        Ok(())
+        Ok(self.host.change(cache, None, note).await?)
     }
 
     /// Retires the files of a replica that keeps ending at its start while its primary runs, once. They may be damaged.

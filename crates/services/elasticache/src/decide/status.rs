@@ -94,6 +94,13 @@ fn awaits_protection(cache: &Cache, sights: &Sights) -> bool {
 /// Decides the cache's next status, if it changes. `seen` has the reports of the Sentinels on live nodes.
 #[must_use]
 pub fn decide_status(cache: &Cache, sights: &Sights, seen: &[Watched]) -> Option<StatusMove> {
+    // A snapshot changes no member, so it does not wait for one that was unwell before.
+    if cache.status == Status::Snapshotting && cache.orders.is_empty() {
+        return Some(StatusMove {
+            to: Status::Available,
+            message: None,
+        });
+    }
     let shards = || cache.topology.shards.values();
     let handed_over = shards().any(|shard| shard.coordinated.is_some() || shard.takeover.is_some());
     let resharding = shards().any(|shard| {
@@ -262,6 +269,16 @@ mod tests {
         assert_eq!(decide_status(&cache, &sights, &[]), None);
         cache.topology.shards.get_mut(&SHARD).unwrap().slots_wanted = None;
         assert!(decide_status(&cache, &sights, &[]).is_some());
+    }
+
+    #[test]
+    fn a_snapshot_ends_although_a_replica_does_not_start() {
+        let mut cache = fixture::cache(2);
+        let mut sights = sights(&cache);
+        sights.insert((SHARD, MemberNumber(2)), ObservedState::Down);
+        cache.status = Status::Snapshotting;
+        let next = decide_status(&cache, &sights, &guards());
+        assert_eq!(next.map(|it| it.to), Some(Status::Available));
     }
 
     #[test]

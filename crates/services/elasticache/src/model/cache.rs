@@ -166,6 +166,18 @@ impl Cache {
         matches!(self.status, Status::Modifying | Status::Rebooting) && self.status_detail.is_some()
     }
 
+    /// Queues a snapshot or a removal of members. It overtakes the orders of a change that is stuck.
+    pub fn order(&mut self, order: Order) {
+        if !self.is_stuck() {
+            return self.orders.push(order);
+        }
+        if let Order::Remove(shard, going) = &order {
+            let needs_one = |it: &Order| matches!(it, Order::MakePrimary(of, to) if of == shard && going.contains(to));
+            self.orders.retain(|it| !needs_one(it));
+        }
+        self.orders.insert(0, order);
+    }
+
     /// Whether snapshots of it can be taken. As at AWS, Memcached has them only in a serverless cache.
     #[must_use]
     pub fn has_snapshots(&self) -> bool {

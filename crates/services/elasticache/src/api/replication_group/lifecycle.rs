@@ -116,11 +116,22 @@ pub(super) async fn change(
     context: &Context<'_>,
     edit: impl Fn(&Caches, &Stored<Cache>, &mut Cache) -> Result<Txn> + Sync,
 ) -> Reply {
+    change_if(context, |_| false, edit).await
+}
+
+/// As [`change`], but also for a group that is not available, if `is_able` says so.
+pub(super) async fn change_if(
+    context: &Context<'_>,
+    is_able: fn(&Cache) -> bool,
+    edit: impl Fn(&Caches, &Stored<Cache>, &mut Cache) -> Result<Txn> + Sync,
+) -> Reply {
     let name = context.params.required("ReplicationGroupId")?;
     retry(|| async {
         let caches = Caches::read(context).await?;
         let stored = caches.group(name)?;
-        require_available(stored)?;
+        if !is_able(&stored.record) {
+            require_available(stored)?;
+        }
         let mut cache = stored.record.clone();
         let txn = edit(&caches, stored, &mut cache)?;
         cache.status = Status::Modifying;

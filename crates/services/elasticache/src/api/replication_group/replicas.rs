@@ -8,7 +8,9 @@ use quorate_wire::tags::read_tags;
 
 use crate::api::cache::{Caches, ClusterRef, reserve};
 use crate::api::replication_group::create::{REPLICAS_MAX, check_failover};
-use crate::api::replication_group::lifecycle::{change, commit, require_available, shard_number};
+use crate::api::replication_group::lifecycle::{
+    change, change_if, commit, require_available, shard_number,
+};
 use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, check, invalid, refused};
 use crate::decide::endpoints::member_endpoint_id;
 use crate::model::{Cache, Member, MemberNumber, Order, ShardNumber, Status};
@@ -44,7 +46,7 @@ pub(crate) async fn increase_replicas(context: &Context<'_>) -> Reply {
 pub(crate) async fn decrease_replicas(context: &Context<'_>) -> Reply {
     require_immediate(context)?;
     let named = context.params.list("ReplicasToRemove", "member");
-    change(context, |caches, stored, cache| {
+    change_if(context, Cache::is_stuck, |caches, stored, cache| {
         let going = if named.is_empty() {
             surplus(context, cache)?
         } else {
@@ -53,7 +55,7 @@ pub(crate) async fn decrease_replicas(context: &Context<'_>) -> Reply {
         for (shard, members) in going {
             let left = replicas_of(cache, shard) - u16::try_from(members.len()).unwrap_or(0);
             cache.settings.replicas = left;
-            cache.orders.push(Order::Remove(shard, members));
+            cache.order(Order::Remove(shard, members));
         }
         check_failover(&cache.settings)?;
         Ok(Txn::new())

@@ -50,16 +50,18 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         }
         SNAPSHOTS.set(&context.request(), &mut snapshot.settings)?;
         context.bind_key(&mut snapshot.settings)?;
-        if stored.record.status != Status::Available {
+        if stored.record.status != Status::Available && !stored.record.is_stuck() {
             let why = format!("Cache {} is not in available state.", stored.id);
             return Err(ElastiCacheError::InvalidState(kind, why));
         }
         let mut cache = stored.record.clone();
-        cache.orders.push(Order::Snapshot {
+        cache.order(Order::Snapshot {
             name: id.clone(),
             member,
         });
-        cache.status = Status::Snapshotting;
+        if !cache.is_stuck() {
+            cache.status = Status::Snapshotting;
+        }
         let txn = Txn::new().insert(&id, &snapshot);
         commit(context, txn, stored, cache).await?;
         Ok(vec![shape::to_element(context, &id, &snapshot, true)])

@@ -179,3 +179,27 @@ async fn hosts_without_sentinel_or_engine_are_named() {
         .refuses(&format!("{GROUP}a"), "ServiceUnavailable", "yet")
         .await;
 }
+
+#[tokio::test]
+async fn a_change_that_is_stuck_lets_a_snapshot_and_the_removal_of_a_replica_pass() {
+    use crate::model::{Cache, MemberNumber, Order, ShardNumber, Status};
+    let world = World::new().await;
+    world.group("g").await;
+    let (shard, failing) = (ShardNumber(1), MemberNumber(3));
+    let hold_up = |cache: &mut Cache| {
+        cache.status = Status::Modifying;
+        cache.status_detail = Some(String::from("an engine does not start"));
+        cache.orders = vec![Order::MakePrimary(shard, failing)];
+    };
+    world.change("g", hold_up).await;
+    let snapshot = "Action=CreateSnapshot&ReplicationGroupId=g&SnapshotName=kept";
+    world.ok(snapshot).await;
+    let cache = world.cache("g").await;
+    assert!(cache.is_stuck() && matches!(cache.orders[0], Order::Snapshot { .. }));
+    let decrease = "Action=DecreaseReplicaCount&ReplicationGroupId=g&ApplyImmediately=true";
+    let named = format!("{decrease}&ReplicasToRemove.member.1=g-003");
+    world.ok(&named).await;
+    let orders = world.cache("g").await.orders;
+    assert_eq!(orders.len(), 2, "{orders:?}");
+    assert_eq!(orders[0], Order::Remove(shard, vec![failing]));
+}
