@@ -162,7 +162,7 @@ def test_the_master_user_keeps_what_only_superusers_own_elsewhere(region, rds, l
     rds.ask_delete("owner")
 
 
-def test_subscriptions_and_a_read_only_database_go_on_as_they_were(region, rds, later):
+def test_subscriptions_and_a_databases_own_settings_go_on_as_they_were(region, rds, later):
     publisher = Instance(region, "postgres", "publisher", series="15").database
     subscriber = make(region, rds, "subscriber")
     login = f"host={publisher.host} port={publisher.port} user={MASTER} password={PASSWORD} dbname=shop"
@@ -176,7 +176,10 @@ def test_subscriptions_and_a_read_only_database_go_on_as_they_were(region, rds, 
     subscriber.wait("select count(*) from running, paused", 1)
     subscriber.ask("alter subscription paused disable")
     subscriber.ask("create database archive")
-    subscriber.ask("alter database archive set default_transaction_read_only = on")
+    subscriber.ask("create role clerk")
+    subscriber.ask(f"grant clerk to {MASTER}")
+    for setting in ("default_transaction_read_only = on", "role = clerk", "statement_timeout = 1"):
+        subscriber.ask(f"alter database archive set {setting}")
 
     upgrade(rds, "subscriber", later)
     publisher.ask("insert into running values (2); insert into paused values (2)")
@@ -186,7 +189,8 @@ def test_subscriptions_and_a_read_only_database_go_on_as_they_were(region, rds, 
     assert subscriber.one("select count(*) from paused") == 1
     subscriber.ask("alter subscription paused enable")
     subscriber.wait("select count(*) from paused", 3)
-    assert subscriber.one("show default_transaction_read_only", dbname="archive") == "on"
+    settings = "select setconfig from pg_db_role_setting join pg_database d on d.oid = setdatabase where datname = 'archive'"
+    assert len(subscriber.one(settings)) == 3
     for name in ("subscriber", "publisher"):
         rds.ask_delete(name)
 

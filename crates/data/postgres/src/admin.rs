@@ -101,7 +101,7 @@ impl AdminConnections {
             "-c statement_timeout={STATEMENT_TIMEOUT_MS} -c synchronous_commit={commits} {QUIET} \
              -c default_transaction_read_only=off -c lock_timeout=5000 -c search_path=pg_catalog \
              -c default_transaction_isolation=read\\ committed -c exit_on_error=off -c idle_session_timeout=0 \
-             -c standard_conforming_strings=on"
+             -c standard_conforming_strings=on -c role=none"
         );
         let mut config = Config::new();
         config

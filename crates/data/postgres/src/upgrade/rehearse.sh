@@ -3,9 +3,6 @@
 set -eu
 bin=$1 empty=$2 copy=$3 socket=$4 source=$5 port=$6 user=$7
 
-# As pg_upgrade does: a database or a role may be read-only by default.
-export PGOPTIONS='-c default_transaction_read_only=off'
-
 rm -rf "$copy"
 cp -Rp "$empty" "$copy"
 trap '"$bin/pg_ctl" --silent --pgdata "$copy" --mode immediate stop; rm -rf "$copy"' EXIT

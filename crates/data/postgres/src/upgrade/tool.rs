@@ -25,6 +25,9 @@ use crate::{ADMIN_ROLE, locales};
 
 /// How long a private server may take to start, and to stop.
 const PRIVATE_WAIT: Duration = Duration::from_secs(600);
+/// Overrides what users may have set for their databases, or in the parameter group.
+const TOOLS_SESSION: &str = "PGOPTIONS=-c default_transaction_read_only=off -c role=none -c statement_timeout=0 -c lock_timeout=0 \
+    -c idle_session_timeout=0 -c idle_in_transaction_session_timeout=0";
 const LOGIN_TRIGGERS_SINCE: u32 = 17;
 
 /// The major version upgrade of one PostgreSQL server's data.
@@ -216,6 +219,7 @@ impl PostgresUpgrade {
             }
             None => Vec::new(),
         };
+        command.extend(["/usr/bin/env", TOOLS_SESSION].map(OsString::from));
         command.extend(tool(&programs.bin));
         strays::wait_unlocked(locked.folder(), &locked.data()).await?;
         let log = place.root().join("log/pg_upgrade.log");

@@ -31,6 +31,16 @@ pub(super) fn plan_refusal(world: &World, stored: &Stored<Instance>) -> Option<P
         );
         return Some(give_up(world, stored, &why));
     }
+    // Such a replica is copied afresh, and would lose the state that its pause keeps.
+    let mut replicas = world.replicas(&stored.id);
+    let is_copied = instance.program().traits().replicates_pages;
+    if let Some(paused) = replicas.find(|it| is_copied && it.record.is_replication_paused) {
+        let why = format!(
+            "its read replica {} is paused: resume, promote or delete it first",
+            paused.id
+        );
+        return Some(give_up(world, stored, &why));
+    }
     (instance.status != Status::Available).then(|| give_up(world, stored, NOT_AVAILABLE))
 }
 
@@ -270,6 +280,23 @@ mod tests {
         let two = region.instance("two").await;
         assert_eq!((two.status, two.upgrade), (Status::Available, None));
         assert!(plan_two().is_none());
+    }
+
+    #[tokio::test]
+    async fn a_paused_replica_keeps_its_source_from_being_upgraded() {
+        let region = Region::new().await;
+        region.available("one", "&EngineVersion=15.18").await;
+        let replica = "Action=CreateDBInstanceReadReplica&SourceDBInstanceIdentifier=one";
+        let ask = format!("{replica}&DBInstanceIdentifier=two");
+        region.ok(&ask).await;
+        region.settle("two").await;
+        let pause = |two: &mut Instance| two.is_replication_paused = true;
+        region.change("two", pause).await;
+        let modify = "Action=ModifyDBInstance&DBInstanceIdentifier=one&EngineVersion=16.9";
+        let query = format!("{modify}&AllowMajorVersionUpgrade=true&ApplyImmediately=true");
+        region.ok(&query).await;
+        let kept = next(&region).await;
+        assert!(kept.upgrade.is_none() && kept.pending.is_empty());
     }
 
     #[tokio::test]
