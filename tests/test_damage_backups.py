@@ -6,6 +6,8 @@ import pytest
 
 from harness import faults
 from harness.aurora import Clusters
+from harness.aws import Rds
+from harness.blue_green import open_region
 from harness.damage import HARMS, content, flip
 from harness.damage_steps import (
     ROWS,
@@ -18,7 +20,7 @@ from harness.damage_steps import (
     wait_rebuilt,
 )
 from harness.items import dynamodb, ids, make_table
-from harness.poll import until
+from harness.poll import holds, until
 from harness.restores import restore, wait_restorable
 
 pytestmark = [pytest.mark.rotates("damages backups"), pytest.mark.takes_turns("engine")]
@@ -224,3 +226,36 @@ def test_a_deleted_table_leaves_no_damaged_backup(region, whole):
     tables.restore_table_from_backup(TargetTableName="again", BackupArn=left["BackupArn"])
     tables.get_waiter("table_exists").wait(TableName="again", WaiterConfig=POLLS)
     assert ids(tables, "again") == {"first": 1}
+
+
+@pytest.mark.parametrize("engine", ["mariadb", "mysql"])
+def test_a_restore_has_what_a_standbys_binary_log_has_lost(make_region, engine):
+    region = open_region(make_region, engine, ["8.4"], standby_replace_after_ms=600_000)
+    rds = Rds(region)
+    database = make_shop(rds, "shop", engine)
+
+    def lose_end_of_log(first, fails_over):
+        """The standby's tables keep five rows that its log loses."""
+        primary, standby = faults.wait_in_sync(region, "shop")
+        log = max(data_of(database, "standby").glob("binlog.[0-9]*"))
+        length = log.stat().st_size
+        for n in range(first, first + 5):
+            database.ask(f"insert into sales values ({n}, 'late')")
+        wait_restorable(rds, "shop")
+        holds(region.zones, 3, "the standby applies them, and records what it has received")
+        zones = [standby, primary] if fails_over else [standby]
+        for zone in zones:
+            region.zone("kill", zone)
+        os.truncate(log, length)
+        region.zone("start", standby)
+        if fails_over:
+            database.wait("select count(*) from sales", first + 5, 90)
+            region.zone("start", primary)
+
+    lose_end_of_log(ROWS, fails_over=False)
+    wait_rebuilt(database)
+    lose_end_of_log(ROWS + 5, fails_over=True)
+    database.ask("insert into sales values (-1, 'last')")
+    assert restore(rds, database, "back").one("select count(*) from sales") == ROWS + 11
+    assert "has lost transactions" in str(rds.events("shop"))
+    region.close()

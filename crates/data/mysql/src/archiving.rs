@@ -17,6 +17,7 @@ use crate::domains::{of_primaries, sequence};
 use crate::flavour::Flavour;
 use crate::follow::{text, transactions};
 use crate::install::MysqlVersion;
+use crate::log_hole::LOG_HOLE;
 use crate::log_retention::is_held_back;
 use crate::running::RunningMysql;
 use crate::server::uuid;
@@ -76,6 +77,9 @@ impl RunningMysql {
             return Err(gap("the binary log was reset"));
         }
         if !goes_on {
+            if self.has_log_hole()? {
+                return Err(gap(&format!("a standby was promoted, and {LOG_HOLE}")));
+            }
             let (file, before) = self.first_after(&files, after.transaction).await?;
             left_at = Some(before);
             at = BinlogPlace {

@@ -35,6 +35,7 @@ mod gtid_set;
 mod in_step;
 mod install;
 mod log_end;
+mod log_hole;
 mod log_index;
 mod log_mirror;
 mod log_numbers;
@@ -94,6 +95,7 @@ pub use follow::{
 };
 pub use install::{MysqlInstall, MysqlVersion, find_mysql};
 pub use log_end::{last_transaction, log_ends_before, major_version_of, scan_logs};
+pub use log_hole::LOG_HOLE;
 pub use log_index::bad_log_indexes;
 pub use log_mirror::{CompleteMirror, LogMirror, LogRange, LogSize};
 pub use log_numbers::number_log_apart;

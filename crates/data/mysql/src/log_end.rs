@@ -17,23 +17,22 @@ const DOING: &str = "find the end of the binary log";
 /// [`EngineError::Io`], also if a running server has just removed a file.
 pub fn last_transaction(data: &Path, primary_id: u32) -> Result<u64, EngineError> {
     let primary = uuid(primary_id).replace('-', "");
-    let read = || {
-        let mut last = 0;
-        for index in ["binlog.index", "relay.index"] {
-            let files = match listed(&data.join(index)) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                files => files?,
-            };
-            for file in files.iter().rev() {
-                if let found @ 1.. = last_in(&data.join(file), &primary)? {
-                    last = last.max(found);
-                    break;
-                }
-            }
-        }
-        Ok(last)
+    let last = |index| last_listed(data, index, &primary).map_err(EngineError::io(DOING));
+    Ok(last("binlog.index")?.max(last("relay.index")?))
+}
+
+/// The same for the files of one index, and a primary's UUID without hyphens.
+pub(crate) fn last_listed(data: &Path, index: &str, primary: &str) -> io::Result<u64> {
+    let files = match listed(&data.join(index)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
+        files => files?,
     };
-    read().map_err(EngineError::io(DOING))
+    for file in files.iter().rev() {
+        if let found @ 1.. = last_in(&data.join(file), primary)? {
+            return Ok(found);
+        }
+    }
+    Ok(0)
 }
 
 fn last_in(file: &Path, primary: &str) -> io::Result<u64> {

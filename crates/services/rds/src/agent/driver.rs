@@ -119,6 +119,7 @@ impl Driven for Member {
         }
         self.last_step = Some(step.clone());
         let progress = self.perform(&assignment, &facts, step).await?;
+        self.setback = None;
         if stops_reader {
             self.release_proxies(&assignment).await?;
         }
@@ -158,6 +159,9 @@ impl Driven for Member {
         self.turn = None;
         report_trouble(self, &error);
         self.note_failure(&error).await;
+        if let Err(error) = self.note_setback(&error).await {
+            tracing::warn!(resource = %self.resource_id, %error, "a lasting failure was not recorded");
+        }
     }
 
     /// Stops the engine when the node shuts down. A primary writes a shutdown checkpoint; a follower just exits.

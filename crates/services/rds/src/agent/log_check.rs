@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use quorate_backup::open_chain;
+use quorate_base::NodeId;
 use quorate_engines::EngineError;
 use quorate_integrity::LogScan;
 use quorate_region::transport::{Requester, Router};
@@ -61,6 +62,15 @@ async fn standby_end(
 }
 
 impl Member {
+    /// Whether the agents on another node answer.
+    pub(super) async fn answers(&self, node: &NodeId) -> bool {
+        let call = self
+            .host
+            .call(node, METHOD, &self.resource_id, STANDBY_WAIT);
+        let answer: Result<Option<LogEnd>, _> = call.await;
+        answer.is_ok()
+    }
+
     pub(super) async fn is_behind_archive(
         &self,
         assignment: &Assignment,

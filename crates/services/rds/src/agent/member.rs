@@ -20,6 +20,7 @@ use crate::agent::host::AgentHost;
 use crate::agent::mysql::Mirroring;
 use crate::agent::postgres::{Growing, Tries};
 use crate::agent::quota::Quota;
+use crate::agent::setbacks::Setback;
 use crate::agent::snapshot::Taking;
 use crate::agent::starts::Starts;
 use crate::agent::statistics::Analyzing;
@@ -154,6 +155,7 @@ pub(crate) struct Member {
     /// Whether the event about this member's lost data has been emitted.
     pub(crate) is_loss_reported: bool,
     pub(crate) starts: Starts,
+    pub(crate) setback: Option<Setback>,
     pub(crate) last_step: Option<MemberStep>,
     /// The member's permit from the node's queue that limits concurrent heavy work, held while a heavy reconcile step is due.
     pub(crate) turn: Option<Turn>,
@@ -217,6 +219,7 @@ impl Member {
             tries: Tries::default(),
             is_loss_reported: false,
             starts: Starts::default(),
+            setback: None,
             last_step: None,
             turn: None,
             snapshot_turn: None,

@@ -41,6 +41,7 @@ mod reports;
 mod retired_snapshot;
 mod run;
 mod scrub;
+mod setbacks;
 mod settings;
 mod snapshot;
 mod start_check;

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use quorate_control::Progress;
 use quorate_engines::{EngineError, MemberMarker, MemberRole, StopMode};
 use quorate_mysql::{
-    FollowState, FollowerError, RunningMysql, Source, UNREPEATABLE, apply_received, apply_rest,
-    differs_from_source, follow, follow_state, forget_delay, has_damaged_replication_files,
-    keep_applying, keep_last_log, keep_logs, keep_own_accounts, resume_receiving, set_source,
-    stand_alone, undo_unanswered,
+    FollowState, FollowerError, LOG_HOLE, RunningMysql, Source, UNREPEATABLE, apply_received,
+    apply_rest, differs_from_source, follow, follow_state, forget_delay,
+    has_damaged_replication_files, keep_applying, keep_last_log, keep_logs, keep_own_accounts,
+    resume_receiving, set_source, stand_alone, undo_unanswered,
 };
 
 use crate::agent::assignment::Assignment;
@@ -219,6 +219,9 @@ impl Member {
     ) -> Result<Option<&'static str>, StepError> {
         if differs_from_source(server).await? {
             return Ok(Some(UNREPEATABLE));
+        }
+        if server.has_log_hole()? {
+            return Ok(Some(LOG_HOLE));
         }
         let is_suspect = !is_replica && self.has_suspect_log(assignment)?;
         Ok(is_suspect.then_some("the log that it applied does not give the primary's data"))

@@ -92,8 +92,23 @@ impl Member {
         let digest = assignment.wanted()?.digest();
         let leads = follows.is_none();
         let class = &assignment.instance().settings.class;
-        let engine = Engine::new(server, leads, digest, version, class, start.fenced, self);
-        if let Err(e) = engine.server.wait_ready(START_TIMEOUT).await {
+        let engine = Engine::new(
+            server.clone(),
+            leads,
+            digest,
+            version,
+            class,
+            start.fenced,
+            self,
+        );
+        let ready = async {
+            server.wait_ready(START_TIMEOUT).await?;
+            match self.paths.received_transaction().filter(|_| !leads) {
+                Some(received) => server.find_log_hole(received.source).await,
+                None => Ok(()),
+            }
+        };
+        if let Err(e) = ready.await {
             engine.server.process().kill().await;
             return Err(e.into());
         }
