@@ -65,19 +65,22 @@ class ClusterLife(ManagedLife):
             return f"it is {self.statuses()}, and {pending} is pending"
         members = self.members()
         rows = [row for row in self.region.status()["resources"] if row["id"] in members]
-        return not (len(rows) == len(members) and all(row["in_sync"] for row in rows)) and f"its members are {rows}"
+        return not (len(rows) == len(members) and self.is_protected(rows)) and f"its members are {rows}"
+
+    def is_protected(self, rows):
+        return all(row["in_sync"] for row in rows)
 
     def check_description(self):
         (writer,) = (row for row in self.describe()["DBClusterMembers"] if row["IsClusterWriter"])
         self.check_engine(self.group_name(), writer["DBClusterParameterGroupStatus"] == "in-sync")
 
-    def restore(self, name, snapshot=None, at=None):
+    def restore(self, name, snapshot=None, at=None, **more):
         if snapshot:
             asked = {"SnapshotIdentifier": snapshot, "Engine": self.describe()["Engine"]}
-            return self.ask(self.api.restore_db_cluster_from_snapshot, **self.own(name), **asked)
+            return self.ask(self.api.restore_db_cluster_from_snapshot, **self.own(name), **asked, **more)
         when = {"RestoreToTime": at} if at else {"UseLatestRestorableTime": True, "RestoreType": "copy-on-write"}
         restore = self.api.restore_db_cluster_to_point_in_time
-        return self.ask(restore, **self.own(name), SourceDBClusterIdentifier=self.name, **when)
+        return self.ask(restore, **self.own(name), SourceDBClusterIdentifier=self.name, **when, **more)
 
     def wait_usable(self, name):
         def wait_made():

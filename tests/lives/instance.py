@@ -62,9 +62,7 @@ class InstanceLife(ManagedLife):
         return self.ask(self.api.restore_db_instance_to_point_in_time, **asked, MultiAZ=False)
 
     def restore_time(self, at, expected):
-        """An instance gets a password that the API has set since."""
-        given_at, password = self.password_of_api
-        return super().restore_time(at, expected.with_password(password) if given_at > at else expected)
+        return super().restore_time(at, self.with_later_password(at, expected))
 
     def wait_usable(self, name):
         self.wait(lambda: self.describe(name)["DBInstanceStatus"] in ("available", *BROKEN), f"{name} is made")

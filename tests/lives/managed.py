@@ -1,13 +1,17 @@
 """The moves that RDS offers alike for DB instances and DB clusters."""
 
+import re
+
 from harness.aws import MASTER, PASSWORD
 from judge import allowances
 
-from .life import EFFECT_S
+from .life import EFFECT_S, assert_none
 from .sql import SqlLife
 from .steps import move
 
 BROKEN = ("failed", "incompatible-restore")
+# The engine's own checks may call an upgrade off. It must not fail on other things that users can make.
+_FAILED_UPGRADE = re.compile(r"not upgraded.*(ERROR|differs in)", re.DOTALL)
 # For each dialect, parameters with values that the engine shows as they are given.
 _POSTGRES = {"work_mem": (2048, 8192), "max_connections": (80, 300), "max_locks_per_transaction": (64, 200)}
 _MYSQL = {"max_connections": (80, 300), "thread_stack": (393216, 524288), "lock_wait_timeout": (50, 500)}
@@ -82,6 +86,8 @@ class ManagedLife(SqlLife):
     def check_engine(self, group, is_group_applied):
         described, primary = self.describe(), self.primary()
         series = self.series_of(primary)
+        events = self.api.get_paginator("describe_events").paginate().search("Events[].Message")
+        assert_none(list(filter(_FAILED_UPGRADE.search, events)), "an upgrade has failed")
         assert f".{series}." in f".{described['EngineVersion']}", f"{described['EngineVersion']} is really {series}"
         for name, value in self.groups.get(group, {}).items() if is_group_applied else ():
             query = self.pick(f"select setting from pg_settings where name = '{name}'", f"select @@global.{name}")

@@ -37,7 +37,7 @@ LEFT_OUT = {
         CreateServerlessCache ModifyServerlessCache DeleteServerlessCache CreateServerlessCacheSnapshot
         CopyServerlessCacheSnapshot DeleteServerlessCacheSnapshot CreateCacheCluster ModifyCacheCluster
         DeleteCacheCluster CreateUser ModifyUser DeleteUser CreateUserGroup ModifyUserGroup DeleteUserGroup
-        CreateOptionGroup ModifyOptionGroup DeleteOptionGroup RebootDBCluster DeleteDBInstanceAutomatedBackup""",
+        CreateOptionGroup ModifyOptionGroup DeleteOptionGroup DeleteDBInstanceAutomatedBackup""",
     "it needs a maintenance window or a later version on the host": "ApplyPendingMaintenanceAction ModifyDBSnapshot",
 }
 

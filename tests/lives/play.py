@@ -12,6 +12,7 @@ from judge.shrink import shrink
 from .cache import CacheLife, ShardedCacheLife
 from .cluster import ClusterLife
 from .instance import InstanceLife
+from .multi_az_cluster import MultiAzClusterLife
 from .steps import draw_steps
 from .table import TableLife
 
@@ -32,6 +33,8 @@ KINDS = {
     "postgres": Kind(InstanceLife, engines.ENGINES["postgres"], "postgres-17"),
     "mariadb": Kind(InstanceLife, engines.ENGINES["mariadb"], "mariadb-11"),
     "mysql": Kind(InstanceLife, engines.ENGINES["mysql-8.0"], "mysql-8.4"),
+    "postgres-cluster": Kind(MultiAzClusterLife, engines.ENGINES["postgres"], "postgres-17"),
+    "mysql-cluster": Kind(MultiAzClusterLife, engines.ENGINES["mysql-8.0"], "mysql-8.4"),
     "aurora-postgres": Kind(ClusterLife, engines.ENGINES["aurora-postgres"], "postgres-17"),
     "aurora-mariadb": Kind(ClusterLife, engines.ENGINES["aurora-mariadb"], "mariadb-11"),
     "aurora-mysql": Kind(ClusterLife, engines.ENGINES["aurora-mysql"], "mysql"),

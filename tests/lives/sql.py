@@ -29,6 +29,20 @@ _MASTER_ACCOUNT = (f"account {MASTER}@%", f"grants of {MASTER}@%")
 _INVALID_INDEX = re.compile(r" \| f \| . \| .$")
 # How the engines refuse a login.
 _REFUSALS = ("password authentication failed", "Access denied")
+_ODD_POSTGRES = (
+    "create extension if not exists postgres_fdw; create server {0} foreign data wrapper postgres_fdw",
+    "create extension if not exists pg_stat_statements",
+    "create publication {0} for all tables",
+    "create database {0}; alter database {0} set default_transaction_read_only = on",
+    "create role {0}; alter default privileges grant select on tables to {0}",
+    "create role {0} login valid until '2001-01-01' connection limit 1",
+)
+_ODD_MYSQL = (
+    "create role {0}; grant select (n) on marks to {0}",
+    "create user {0}@'10.%' account lock",
+    "create database `{0} é` character set latin1; create table `{0} é`.`a.b` (n int primary key) engine = MyISAM",
+    "create user {0}; create view {0} as select 1 as n; grant select on {0} to {0}; drop view {0}",
+)
 
 
 @dataclass(frozen=True)
@@ -192,6 +206,11 @@ class SqlLife(Life):
             self.password_of_api = (now(), password)
             self.model = self.model.with_password(password)
 
+    def with_later_password(self, at, expected):
+        """Except on Aurora, a restore to a time gets a password that the API has set since."""
+        given_at, password = self.password_of_api
+        return expected.with_password(password) if given_at > at else expected
+
     def remove_obstacles(self):
         """As a user does before a blue/green deployment."""
         if not self.is_postgres:
@@ -223,6 +242,13 @@ class SqlLife(Life):
             for statement in block:
                 player.play(statement)
         player.leave()
+        self.learn()
+
+    @move(2)
+    def add_oddity(self, dice):
+        """What the judge's grammar leaves out, as it needs the master user's special rights or belongs to no database."""
+        name = self.new_name("odd").replace("-", "_")
+        self.sql(*dice.choice(self.pick(_ODD_POSTGRES, _ODD_MYSQL)).format(name).split("; "))
         self.learn()
 
     @move(3)
