@@ -252,14 +252,18 @@ impl EngineError {
     }
 }
 
-/// Extracts the last fatal message from a PostgreSQL or MariaDB log, starting at its severity keyword.
+/// Extracts why a server has ended from its log. PostgreSQL says that last. MySQL and MariaDB say it first, and then that they abort.
 fn last_reason(log: &str) -> Option<String> {
-    let reason = |line: &str| {
-        let mut marks = ["PANIC:", "FATAL:", "[ERROR]"].into_iter();
-        let at = marks.find_map(|mark| line.find(mark))?;
-        Some(line[at..].split_whitespace().collect::<Vec<_>>().join(" "))
+    const ERRORS_MAX: usize = 3;
+    let from = |marks: &'static [&str]| {
+        move |line: &str| {
+            let at = marks.iter().find_map(|mark| line.find(mark))?;
+            Some(line[at..].split_whitespace().collect::<Vec<_>>().join(" "))
+        }
     };
-    log.lines().rev().find_map(reason)
+    let errors = log.lines().filter_map(from(&["[ERROR]"])).take(ERRORS_MAX);
+    let fatal = log.lines().rev().find_map(from(&["PANIC:", "FATAL:"]));
+    fatal.or_else(|| errors.reduce(|all, next| format!("{all} {next}")))
 }
 
 #[cfg(test)]
@@ -275,6 +279,8 @@ mod tests {
         };
         let log = "2026-01-01 LOG:  starting\n2026-01-01 UTC FATAL:  could not access file \"x\"\n2026 LOG:  shut down";
         assert_eq!(ended(log), "FATAL: could not access file \"x\"");
+        let log = "2026 0 [ERROR] Error in parsing Routine 'p'\n2026 0 [ERROR] Aborting";
+        assert!(ended(log).starts_with("[ERROR] Error in parsing Routine 'p'"));
         assert!(ended("nothing").contains("status 1"));
     }
 }
