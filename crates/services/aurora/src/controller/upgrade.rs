@@ -20,6 +20,15 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     let Some(upgrade) = &cluster.upgrades.present else {
         return begin(world, stored);
     };
+    // A restored cluster gets its first instance later.
+    if cluster.members.is_empty() && !upgrade.is_of_restore {
+        return Some(give_up(
+            world,
+            stored,
+            upgrade,
+            "its last DB instance was deleted",
+        ));
+    }
     let saved = match &upgrade.major.stage {
         UpgradeStage::Saving(id) => {
             let mut snapshots = world.snapshots.iter();
@@ -44,16 +53,19 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Pl
             Some(change(world, stored, &record, &[], what))
         }
         UpgradeStep::GiveUp => {
-            let mut record = cluster.clone();
-            record.upgrades.present = None;
-            let message = format!(
-                "The DB cluster is not upgraded to version {}: the snapshot before the upgrade could not be taken",
-                upgrade.major.to
-            );
-            let events = [EventDraft::cluster(&message, EventCategory::Failure)];
-            Some(change(world, stored, &record, &events, "not upgraded"))
+            let why = "the snapshot before the upgrade could not be taken";
+            Some(give_up(world, stored, upgrade, why))
         }
     }
+}
+
+fn give_up(world: &World, stored: &Stored<Cluster>, upgrade: &ClusterUpgrade, why: &str) -> Plan {
+    let mut record = stored.record.clone();
+    record.upgrades.present = None;
+    let to = &upgrade.major.to;
+    let message = format!("The DB cluster is not upgraded to version {to}: {why}");
+    let events = [EventDraft::cluster(&message, EventCategory::Failure)];
+    change(world, stored, &record, &events, "not upgraded")
 }
 
 /// Starts an Aurora cluster's pending major version upgrade once it is due.

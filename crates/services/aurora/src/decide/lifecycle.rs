@@ -105,7 +105,8 @@ pub fn decide_cluster_status(
         }),
         ClusterStatus::Upgrading
             if cluster.upgrades.present.is_none()
-                && nothing_due(cluster)
+                // Without an instance, a pending upgrade waits for the first.
+                && (nothing_due(cluster) || cluster.members.is_empty())
                 && has_restarted(cluster) =>
         {
             Some(Move {

@@ -153,3 +153,19 @@ async fn a_minor_upgrade_ends_when_the_members_have_restarted() {
         assert!(members.all(|m| m.status == Status::Available));
     }
 }
+
+#[tokio::test]
+async fn an_upgrade_is_called_off_when_the_last_instance_is_deleted() {
+    use quorate_rds::clusters::model::MemberDesired;
+    let region = region_with_upgrade().await;
+    let delete = |cluster: &mut Cluster| {
+        for member in cluster.members.values_mut() {
+            member.desired = MemberDesired::Deleted;
+        }
+    };
+    region.change(delete).await;
+    region.settle().await;
+    let cluster = region.cluster().await.record;
+    assert!(cluster.members.is_empty() && cluster.upgrades.present.is_none());
+    assert_eq!(cluster.status, ClusterStatus::Available);
+}
