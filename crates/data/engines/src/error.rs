@@ -156,6 +156,12 @@ pub enum EngineError {
         /// The database server's reason for the failed replay.
         why: String,
     },
+    /// The check before an upgrade has found something that the user must change first.
+    #[error("{why}")]
+    Incompatible {
+        /// What was found, and what to do.
+        why: String,
+    },
     /// A tool (`initdb`, `pg_basebackup`, …) failed.
     #[error("{tool} failed ({exit}): {detail}")]
     Tool {

@@ -14,6 +14,7 @@ mod audit;
 mod backup_tool;
 mod binlog;
 mod blockers;
+mod buffer_pool;
 mod caveats;
 mod census;
 mod check;

@@ -8,6 +8,7 @@ use quorate_engines::{EngineAccount, EngineError, EngineProcess, Launch, Limits,
 
 use crate::additions::Additions;
 use crate::admin::{plain_session, quiet_session};
+use crate::buffer_pool::require_fit;
 use crate::config::{EVENT_SCHEDULER, MysqlConfig};
 use crate::flavour::Flavour;
 use crate::install::MysqlInstall;
@@ -126,6 +127,7 @@ impl MysqlServer {
         let flavour = self.host.install.flavour;
         let (mut parameters, unfitting) =
             fitting((flavour, self.host.install.version), config.parameters);
+        require_fit(flavour, &parameters)?;
         let mut view = self.host.view(paths);
         if self.is_rehearsal {
             view.is_offline = true;

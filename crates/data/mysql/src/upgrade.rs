@@ -54,15 +54,12 @@ impl MysqlUpgrade {
     /// Checks for anything that is incompatible with the target version.
     ///
     /// # Errors
-    /// [`EngineError::DataUnusable`] says what was found; [`EngineError::Mysql`], [`EngineError::Timeout`].
+    /// [`EngineError::Incompatible`] says what was found; [`EngineError::Mysql`], [`EngineError::Timeout`].
     pub async fn check(&self, running: &RunningMysql) -> Result<(), EngineError> {
         let prepared = running
             .ask_within(CHECK_MAX, "look for prepared transactions", "XA RECOVER")
             .await?;
-        let refused = |why| {
-            let data = self.from.data();
-            Err(EngineError::DataUnusable { data, why })
-        };
+        let refused = |why| Err(EngineError::Incompatible { why });
         if !prepared.is_empty() {
             return refused(format!(
                 "{} prepared transactions are pending (XA RECOVER): commit them or roll them back",

@@ -60,7 +60,10 @@ impl Withheld {
     ) -> bool {
         let is_refusal = matches!(
             error,
-            EngineError::ExitedEarly { .. } | EngineError::Sql { .. } | EngineError::Mysql { .. }
+            EngineError::ExitedEarly { .. }
+                | EngineError::Parameter { .. }
+                | EngineError::Sql { .. }
+                | EngineError::Mysql { .. }
         );
         if self.digest != digest {
             *self = Withheld {
