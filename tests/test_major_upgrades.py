@@ -147,6 +147,12 @@ def test_the_master_user_keeps_what_only_superusers_own_elsewhere(region, rds, l
         """create function note() returns event_trigger language plpgsql
             as 'begin insert into public.seen values (current_user); end'""",
         "create event trigger note on ddl_command_end execute function note()",
+        # Its statistics cannot be gathered without a search_path, which must not keep them from later tables.
+        "create function inner_one(n int) returns int immutable language plpgsql as 'begin return n; end'",
+        "create function outer_one(n int) returns int immutable language plpgsql as 'begin return inner_one(n); end'",
+        "create table nested as select 1 as n",
+        "create index on nested (outer_one(n))",
+        "create table plain as select 1 as n",
     ):
         database.ask(statement)
     upgrade(rds, "owner", later)
@@ -157,6 +163,7 @@ def test_the_master_user_keeps_what_only_superusers_own_elsewhere(region, rds, l
         union all select pubowner::regrole::text from pg_publication"""
     assert database.ask(owners) == [(MASTER,)] * 5
     assert database.one("select has_foreign_data_wrapper_privilege('clerk', 'postgres_fdw', 'usage')")
+    database.wait("select count(*) from pg_stats where tablename = 'plain'", 1)
     database.ask("create table later (n int)")
     assert database.ask("select distinct who::text from seen") == [(MASTER,)]
     rds.ask_delete("owner")

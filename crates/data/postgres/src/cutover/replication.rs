@@ -113,7 +113,7 @@ pub(super) async fn subscribe(
         }
     }
     let stopped = lagging(server, "0/1").await?;
-    Ok((!stopped.is_empty()).then(|| format!("No changes are applied to {}. The green side's log says why: it may have been written to, or have fewer max_logical_replication_workers than databases.", stopped.join(", "))))
+    Ok((!stopped.is_empty()).then(|| format!("No changes are applied to {}. The green side's log says why: it may have been written to, or have fewer max_logical_replication_workers than databases, or an index or a constraint may call a function that needs a search_path.", stopped.join(", "))))
 }
 
 /// A subscription's further options, and the SQL that makes an ordinary role its owner, with the privileges of the tables' owners.

@@ -1,6 +1,7 @@
 //! Steps after a major upgrade: adjusts privileges that differ between versions, and gathers statistics.
 
 use quorate_engines::EngineError;
+use tokio_postgres::error::SqlState;
 
 use crate::admin::Commits;
 use crate::discover::EngineVersion;
@@ -67,19 +68,39 @@ pub async fn renew_roles(
     run(&admin, "hand the users' roles to the master user", &sql).await
 }
 
+/// Whether an error would come again, unlike those of locks, resources and shutdowns.
+fn is_of_table(code: &SqlState) -> bool {
+    !["08", "40", "53", "55", "57", "58"]
+        .iter()
+        .any(|class| code.code().starts_with(class))
+}
+
 /// Gathers the planner's statistics of every database, which `pg_upgrade` leaves behind. Takes as long as it takes.
 ///
 /// # Errors
 /// [`EngineError::Sql`].
 pub async fn analyze(server: &RunningPostgres) -> Result<(), EngineError> {
     const DATABASES: &str = "SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY oid";
+    // A partitioned table's partitions are analyzed with it.
+    const TABLES: &str = "SELECT oid::regclass::text FROM pg_class
+        WHERE relkind IN ('r', 'm', 'p') AND NOT relispartition AND relpersistence <> 't' ORDER BY oid";
     let databases = server.admin().await?.query(DATABASES, &[]).await;
     for row in databases.map_err(sql_error("ask for the databases"))? {
         let name: String = row.get(0);
         let client = server.admin.connect(&name, Commits::Local).await;
         let client = client.map_err(sql_error(format!("connect to {name}")))?;
         run(&client, "gather statistics", "SET statement_timeout = 0").await?;
-        run(&client, "gather statistics", "ANALYZE").await?;
+        let tables = client.query(TABLES, &[]).await;
+        for table in tables.map_err(sql_error("ask for the tables"))? {
+            let table: &str = table.get(0);
+            match client.batch_execute(&format!("ANALYZE {table}")).await {
+                // The table was dropped meanwhile, or a function of its index fails, as one that needs a `search_path` does.
+                Err(error) if error.code().is_some_and(is_of_table) => {
+                    tracing::warn!(database = name, table, ?error, "a table has no statistics");
+                }
+                other => other.map_err(sql_error("gather statistics"))?,
+            }
+        }
     }
     Ok(())
 }
