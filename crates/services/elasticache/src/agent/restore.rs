@@ -78,9 +78,17 @@ pub(crate) fn lift_memory_limit(cache: &Cache, directives: &mut [Directive]) -> 
 }
 
 impl Engine {
-    /// Fails if the keys that this engine has loaded do not fit its memory limit.
-    pub(crate) async fn require_fit(&self, limit: u64) -> Result<(), RestoreError> {
-        let Some(redis) = self.redis() else {
+    /// Ends this engine, and fails, if the keys that it has loaded do not fit a memory limit.
+    pub(crate) async fn end_unless_within(&self, limit: Option<u64>) -> Result<(), RestoreError> {
+        let fits = self.require_fit(limit).await;
+        if fits.is_err() {
+            self.process().kill().await;
+        }
+        fits
+    }
+
+    async fn require_fit(&self, limit: Option<u64>) -> Result<(), RestoreError> {
+        let Some((redis, limit)) = self.redis().zip(limit) else {
             return Ok(());
         };
         let bytes = redis.client().memory().await?.data;

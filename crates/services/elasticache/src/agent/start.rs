@@ -93,14 +93,11 @@ impl Member {
                 announced_promotable: primary.is_none(),
                 has_epoch,
             });
-        if let Some((engine, limit)) = started.as_ref().ok().zip(limit)
-            && let Err(error) = engine.require_fit(limit).await
-        {
-            engine.process().kill().await;
-            return self.note_restore_failure(cache, error).await;
-        }
         let started = match started {
-            Ok(engine) => self.adopt(cache, engine, is_fronted).await,
+            Ok(engine) => match engine.end_unless_within(limit).await {
+                Ok(()) => self.adopt(cache, engine, is_fronted).await,
+                Err(error) => return self.note_restore_failure(cache, error).await,
+            },
             Err(error) => Err(error),
         };
         if started.is_err() {
@@ -121,8 +118,18 @@ impl Member {
             }
             other => other?,
         }
+        self.announce_start(cache, record, listen, leads).await
+    }
+
+    async fn announce_start(
+        &mut self,
+        cache: &Stored<Cache>,
+        record: &MemberRecord,
+        listen: SocketAddr,
+        leads: bool,
+    ) -> Result<(), StepError> {
         if cache.record.kind != CacheKind::Memcached {
-            self.record_log(durable.is_some())?;
+            self.record_log(cache.record.settings.durable().is_some())?;
         }
         self.report_loss(cache, record, leads);
         self.report_refused(cache).await?;
