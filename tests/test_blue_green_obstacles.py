@@ -166,8 +166,8 @@ def test_versioned_rows_arrive_on_a_mariadb_whose_timestamps_end_later(make_regi
 
 def test_a_replicas_delay_goes_along_and_its_filters_must(make_region):
     source = create_source(make_region, "mariadb")
-    replica, own = source.reader(), source.group("own", source.offered(), {"replicate-ignore-db": "hr", "read_only": "0"})
-    replica.ask("call mysql.rds_set_source_delay(3600)")
+    own = source.group("own", source.offered(), {"replicate-ignore-db": "hr", "read_only": "0"})
+    source.reader().ask("call mysql.rds_set_source_delay(3600)")
     source.rds.modify("shop-2", **own)
     deployment = Deployment(source, **source.target()).provisioned()
     refusal = error_of(source.api.switchover_blue_green_deployment, **deployment.named)[2]

@@ -246,7 +246,7 @@ class SqlLife(Life):
 
     @move(2)
     def add_oddity(self, dice):
-        """What the judge's grammar leaves out, as it needs the master user's special rights or belongs to no database."""
+        """Objects that the judge's grammar lacks: they need special rights, or belong to no database."""
         name = self.new_name("odd").replace("-", "_")
         self.sql(*dice.choice(self.pick(_ODD_POSTGRES, _ODD_MYSQL)).format(name).split("; "))
         self.learn()

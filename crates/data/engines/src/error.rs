@@ -159,7 +159,7 @@ pub enum EngineError {
     /// The check before an upgrade has found something that the user must change first.
     #[error("{why}")]
     Incompatible {
-        /// What was found, and what to do.
+        /// The finding, and its remedy.
         why: String,
     },
     /// A tool (`initdb`, `pg_basebackup`, …) failed.

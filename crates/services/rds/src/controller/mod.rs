@@ -16,11 +16,11 @@ mod run;
 mod second;
 mod storage;
 mod succession;
+#[cfg(test)]
+mod tests;
 mod trial;
 mod upgrade;
 mod upkeep;
-#[cfg(test)]
-mod walk;
 mod world;
 
 pub use config::ControllerConfig;

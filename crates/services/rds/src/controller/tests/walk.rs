@@ -47,7 +47,7 @@ const CHANGES: [&str; 13] = [
     "AllocatedStorage=100",
     "DBPortNumber=7000",
 ];
-/// What a user would try. None of it needs an obstacle to go away.
+/// The calls that a user would try. None needs an obstacle to go away.
 const REPAIRS: [&str; 3] = [
     "StartDBInstance",
     "ModifyDBInstance&ApplyImmediately=true&MultiAZ=false",

@@ -17,7 +17,7 @@ use crate::parameters::WantedParameters;
 /// No engine starts with this class.
 pub(super) const BAD_CLASS: &str = "db.t3.small";
 
-/// What goes wrong in a region. No call mends any of it.
+/// The faults of a region that no call mends.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Obstacles {
     pub(super) gets_no_standby: bool,
@@ -25,7 +25,7 @@ pub(super) struct Obstacles {
     pub(super) conversions_fail: bool,
 }
 
-/// What an agent sees beside its instance's record.
+/// An agent's inputs beside its instance's record.
 pub(super) struct Surroundings<'a> {
     pub(super) node: &'a NodeId,
     pub(super) source: Option<&'a Instance>,

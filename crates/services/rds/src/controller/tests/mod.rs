@@ -3,4 +3,4 @@
 
 mod agent;
 mod region;
-mod seeds;
+mod walk;
