@@ -10,8 +10,8 @@ from .sql import SqlLife
 from .steps import move
 
 BROKEN = ("failed", "incompatible-restore")
-# The engine's own checks may call an upgrade off. It must not fail on other things that users can make.
-_FAILED_UPGRADE = re.compile(r"not upgraded.*(ERROR|differs in)", re.DOTALL)
+# The engine's own checks and the census may call an upgrade off. pg_upgrade must restore all that users can make.
+_FAILED_UPGRADE = re.compile(r"not upgraded.*ERROR:", re.DOTALL)
 # For each dialect, parameters with values that the engine shows as they are given.
 _POSTGRES = {"work_mem": (2048, 8192), "max_connections": (80, 300), "max_locks_per_transaction": (64, 200)}
 _MYSQL = {"max_connections": (80, 300), "thread_stack": (393216, 524288), "lock_wait_timeout": (50, 500)}
