@@ -22,7 +22,11 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Opt
     if instance.desired != Desired::Running {
         return None;
     }
-    let in_hand = matches!(instance.status, Status::Modifying | Status::Upgrading);
+    // These statuses end only when no parameter waits for a reboot.
+    let in_hand = matches!(
+        instance.status,
+        Status::Modifying | Status::Upgrading | Status::Renaming
+    );
     if let Some(plan) = plan_replica_upgrade(world, stored) {
         return Some(plan);
     }
@@ -286,6 +290,21 @@ mod tests {
     use super::*;
     use crate::api::tests::world::World as Region;
     use crate::controller::world::tests::poll;
+
+    #[tokio::test]
+    async fn a_rename_reboots_for_the_parameters_that_it_waits_for() {
+        let region = Region::new().await;
+        region.available("one", "").await;
+        let rename = |instance: &mut Instance| {
+            instance.status = Status::Renaming;
+            instance.parameters_applied.pending_reboot = true;
+        };
+        region.change("one", rename).await;
+        let world = poll(&region);
+        let plan = plan_modification(&world, world.instances.get("one").unwrap()).unwrap();
+        region.catalog.commit(plan.txn).await.unwrap();
+        assert_eq!(region.instance("one").await.order, Some(Order::Reboot));
+    }
 
     #[tokio::test]
     async fn an_instance_keeps_its_name_when_the_new_one_is_taken() {
