@@ -89,13 +89,24 @@ def kill(pid, within=10):
     until(lambda: not runs(pid), within, f"process {pid} has ended", pause=0.01)
 
 
+def _has_threads(pid):
+    """A dying process has lost its command line, and may be a zombie, while its last threads still hold its files."""
+    try:
+        return runs(pid) or len(os.listdir(f"/proc/{pid}/task")) > 1
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
 def kill_all(folder, within=20):
     """Kills whatever belongs to a folder until nothing does."""
+
+    killed = set()
 
     def none_left():
         left = of_folder(folder)
         for pid in left:
             send(pid, signal.SIGKILL)
-        return not left
+        killed.update(left)
+        return not left and not any(map(_has_threads, killed))
 
     until(none_left, within, f"no process of {folder} is left")

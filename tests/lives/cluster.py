@@ -83,9 +83,14 @@ class ClusterLife(ManagedLife):
         return self.ask(restore, **self.own(name), SourceDBClusterIdentifier=self.name, **when, **more)
 
     def wait_usable(self, name):
+        def settled():
+            statuses = self.statuses(name)
+            return statuses <= {"available", *BROKEN} and statuses
+
         def wait_made():
-            self.wait(lambda: self.statuses(name) <= {"available", *BROKEN}, f"{name} is made")
-            assert self.statuses(name) == {"available"}, f"{name} has failed"
+            # Read once: the first automated backup may begin at any moment.
+            statuses = self.wait(settled, f"{name} is made")
+            assert statuses == {"available"}, f"{name} is {statuses}"
 
         wait_made()
         if not self.members(name):
