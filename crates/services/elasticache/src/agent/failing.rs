@@ -13,7 +13,7 @@ use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::agent::wanted;
 use crate::events;
-use crate::model::{Cache, Member as MemberRecord, Shard, Status};
+use crate::model::{Cache, Member as MemberRecord, Shard};
 use crate::offerings::Directive;
 
 /// The initial backoff; it doubles with each attempt.
@@ -109,11 +109,7 @@ impl Member {
             failing.is_notified = true;
         }
         // At each failure, as a change may have begun since the first.
-        let note = |cache: &mut Cache| {
-            if matches!(cache.status, Status::Modifying | Status::Rebooting) {
-                cache.status_detail.get_or_insert_with(|| message.clone());
-            }
-        };
+        let note = |cache: &mut Cache| cache.note_unstartable(&message);
         Ok(self.host.change(cache, None, note).await?)
     }
 

@@ -28,7 +28,7 @@ mod tags;
 mod user;
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use context::Context;
 use error::{Reply, Result, invalid, refused};

@@ -7,12 +7,13 @@ use crate::controller::plan::{change, shard_name};
 use crate::controller::snapshots::plan_snapshot;
 use crate::controller::succession::plan_test_failover;
 use crate::controller::world::World;
+use crate::decide::endpoints::ObservedState;
 use crate::decide::fit::memory_limit;
 use crate::decide::status::unsettled;
 use crate::decide::successor::is_primary_gone;
 use crate::model::{
-    Cache, CacheKind, EngineState, MemberNumber, Order, PendingChanges, ShardNumber, Status,
-    Transit,
+    Cache, CacheKind, EngineState, MemberNumber, MemberState, Order, PendingChanges, ShardNumber,
+    Status, Transit,
 };
 
 /// Plans a cache's oldest queued operation, once the previous one is done and the cache's nodes are healthy. In cluster mode, the
@@ -31,9 +32,13 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
     // healthy replicas, since they cannot be healthy without a primary.
     let succeeds = !record.settings.automatic_failover
         && matches!(&order, Order::MakePrimary(number, _) if is_headless(world, &record, *number));
-    if !succeeds && !is_well(world, &record, named) {
+    // Several replicas may not start, and the user may remove them one by one.
+    let repairs =
+        record.is_stuck() && matches!(order, Order::Remove(..)) && has_primaries(world, &record);
+    if !succeeds && !repairs && !is_well(world, &record, named) {
         return None;
     }
+    let mut news = None;
     let what = match &order {
         Order::Reboot(number, members) => {
             let shard = record.topology.shards.get_mut(number)?;
@@ -46,12 +51,20 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         }
         Order::Remove(number, members) => {
             let shard = record.topology.shards.get_mut(number)?;
-            let members: Vec<MemberNumber> = members
+            let (stays, going): (Vec<_>, Vec<_>) = members
                 .iter()
                 .copied()
-                .filter(|m| Some(*m) != shard.primary)
-                .collect();
-            shard.dismiss(members, world.now);
+                .partition(|it| Some(*it) == shard.primary);
+            shard.dismiss(going, world.now);
+            if let Some(primary) = stays.first() {
+                let replicas = shard.replicas();
+                let left = replicas.filter(|it| it.1.state != MemberState::Leaving);
+                record.settings.replicas = u16::try_from(left.count()).ok()?;
+                news = Some(format!(
+                    "Member {:03} is not removed, because it has become the primary",
+                    primary.0
+                ));
+            }
             format!("{}: members leave", shard_name(*number))
         }
         Order::MakePrimary(number, to) => {
@@ -69,7 +82,13 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
     if record.kind == CacheKind::Memcached && matches!(order, Order::Remove(..)) {
         record.configuration_version += 1;
     }
-    Some(change(world, stored, &record, &[], &what))
+    Some(change(
+        world,
+        stored,
+        &record,
+        news.as_deref().as_slice(),
+        &what,
+    ))
 }
 
 /// Applies a cache's pending changes, at once or in its maintenance window.
@@ -138,6 +157,15 @@ fn is_well(world: &World, cache: &Cache, named: &[MemberNumber]) -> bool {
     let unwell = unsettled(cache, &world.sights(cache));
     shards.all(|shard| shard.coordinated.is_none())
         && unwell.iter().all(|(_, number)| named.contains(number))
+}
+
+/// Whether each shard's primary leads, and none is handing over.
+fn has_primaries(world: &World, cache: &Cache) -> bool {
+    let sights = world.sights(cache);
+    cache.topology.shards.iter().all(|(number, shard)| {
+        let sight = shard.primary.and_then(|it| sights.get(&(*number, it)));
+        shard.coordinated.is_none() && sight == Some(&ObservedState::Leads)
+    })
 }
 
 fn is_headless(world: &World, cache: &Cache, number: ShardNumber) -> bool {

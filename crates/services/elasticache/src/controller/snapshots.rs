@@ -7,11 +7,12 @@ use quorate_control::{Plan, Stored, Txn};
 use crate::controller::plan::change;
 use crate::controller::world::World;
 use crate::decide::daily::{chosen_for_snapshots, decide_daily};
+use crate::decide::endpoints::ObservedState;
 use crate::decide::snapshot::{Taking, decide_taking};
 use crate::events::add_event;
 use crate::model::{
-    Cache, CacheKind, Desired, MemberNumber, MemberState, Order, ShardNumber, Snapshot,
-    SnapshotSource, SnapshotStatus, Status,
+    Cache, CacheKind, Desired, EngineState, MemberNumber, MemberState, Order, ShardNumber,
+    Snapshot, SnapshotSource, SnapshotStatus, Status,
 };
 
 /// Plans the next step of the snapshot that the cache's oldest queued operation, or its deletion, requires.
@@ -32,7 +33,14 @@ pub(crate) fn plan_snapshot(
         return Some(change(world, stored, &record, &[], "no snapshot is taken"));
     };
     let cache = &stored.record;
-    let sights = world.sights(cache);
+    let mut sights = world.sights(cache);
+    // An agent takes no snapshot while its engine is down, and that may never start again.
+    for ((shard, member), sight) in &mut sights {
+        let report = world.reports(cache, *shard).remove(member);
+        if report.is_some_and(|it| it.engine == EngineState::Down) {
+            *sight = ObservedState::Away;
+        }
+    }
     let mut next = snapshot.record.clone();
     match decide_taking(cache, &snapshot.record, requested, &sights, world.now) {
         Taking::Wait => None,

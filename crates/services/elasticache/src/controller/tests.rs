@@ -1,7 +1,9 @@
 //! The controller's plans, carried out on a catalog in memory.
 
+mod agents;
 mod region;
 mod snapshots;
+mod walk;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};

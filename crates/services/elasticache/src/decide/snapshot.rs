@@ -69,7 +69,7 @@ pub fn decide_taking(
             && let Some(member) = taker.member
         {
             if !shard.members.contains_key(&member) || sight(member) == Some(ObservedState::Away) {
-                let failure = format!("the node of member {:03} does not answer", member.0);
+                let failure = format!("member {:03} does not answer", member.0);
                 return Taking::Note(*number, taker.failed(failure, now));
             }
             continue;

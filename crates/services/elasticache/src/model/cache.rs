@@ -166,7 +166,14 @@ impl Cache {
         matches!(self.status, Status::Modifying | Status::Rebooting) && self.status_detail.is_some()
     }
 
-    /// Queues a snapshot or a removal of members. It overtakes the orders of a change that is stuck.
+    /// Records why the change that is under way, if any, cannot end.
+    pub fn note_unstartable(&mut self, why: &str) {
+        if matches!(self.status, Status::Modifying | Status::Rebooting) {
+            self.status_detail.get_or_insert_with(|| why.to_owned());
+        }
+    }
+
+    /// Queues a snapshot, a change of primary or a removal of members. It overtakes the orders of a change that is stuck.
     pub fn order(&mut self, order: Order) {
         if !self.is_stuck() {
             return self.orders.push(order);

@@ -88,7 +88,7 @@ fn make_primary(
     };
     let primary = cache.topology.shards.get(&shard).and_then(|s| s.primary);
     if primary != Some(member) {
-        cache.orders.push(Order::MakePrimary(shard, member));
+        cache.order(Order::MakePrimary(shard, member));
     }
     Ok(())
 }

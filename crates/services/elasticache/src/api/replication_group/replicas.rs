@@ -13,7 +13,7 @@ use crate::api::replication_group::lifecycle::{
 };
 use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, check, invalid, refused};
 use crate::decide::endpoints::member_endpoint_id;
-use crate::model::{Cache, Member, MemberNumber, Order, ShardNumber, Status};
+use crate::model::{Cache, Member, MemberNumber, MemberState, Order, ShardNumber, Status};
 
 /// Each shard's requested replica count, and the zones for added replicas.
 type Wanted = BTreeMap<ShardNumber, (u16, Vec<ZoneName>)>;
@@ -167,11 +167,21 @@ pub(super) fn add_member(
     Ok(txn.insert(&member_endpoint_id(id, shard_number, number), &endpoint))
 }
 
-/// The number of a shard's replicas that are not being removed.
+/// A shard's replicas that are not being removed.
+fn staying(cache: &Cache, number: ShardNumber) -> Vec<MemberNumber> {
+    let is_ordered = |member: &MemberNumber| {
+        let removes = |it: &Order| matches!(it, Order::Remove(of, going) if *of == number && going.contains(member));
+        cache.orders.iter().any(removes)
+    };
+    let shard = cache.topology.shards.get(&number);
+    let replicas = shard.into_iter().flat_map(|shard| shard.replicas());
+    let replicas =
+        replicas.filter(|(it, member)| member.state != MemberState::Leaving && !is_ordered(it));
+    replicas.map(|(it, _)| it).collect()
+}
+
 fn replicas_of(cache: &Cache, shard: ShardNumber) -> u16 {
-    let shard = cache.topology.shards.get(&shard);
-    let count = shard.map_or(0, |shard| shard.members.len().saturating_sub(1));
-    u16::try_from(count).unwrap_or(u16::MAX)
+    u16::try_from(staying(cache, shard).len()).unwrap_or(u16::MAX)
 }
 
 /// For each shard whose replica count is reduced, the replicas to remove: those with the highest numbers.
@@ -182,10 +192,10 @@ fn surplus(context: &Context<'_>, cache: &Cache) -> Result<Vec<(ShardNumber, Vec
         if wanted >= has {
             return Err(no_change("fewer", number, has, wanted));
         }
-        let shard = cache.topology.shards.get(&number);
-        let replicas = shard.into_iter().flat_map(|shard| shard.replicas());
-        let mut replicas: Vec<MemberNumber> = replicas.map(|(number, _)| number).collect();
-        going.push((number, replicas.split_off(usize::from(wanted))));
+        going.push((
+            number,
+            staying(cache, number).split_off(usize::from(wanted)),
+        ));
     }
     Ok(going)
 }
@@ -199,10 +209,8 @@ fn named_members(
     for name in names {
         let cluster: ClusterRef<'_> = caches.cluster(name)?;
         let member = cluster.member.filter(|_| cluster.stored.id == stored.id);
-        let replica = member.filter(|(shard, member)| {
-            let shard = stored.record.topology.shards.get(shard);
-            shard.is_some_and(|shard| shard.primary != Some(*member))
-        });
+        let replica =
+            member.filter(|(shard, member)| staying(&stored.record, *shard).contains(member));
         let Some((shard, member)) = replica else {
             return invalid(format!(
                 "Cache cluster {name} is not a read replica of replication group {}.",

@@ -7,4 +7,4 @@ mod recorded;
 mod replication_groups;
 mod serverless;
 mod snapshots;
-mod world;
+pub(crate) mod world;

@@ -14,7 +14,7 @@ use quorate_wire::service::{Call, Service};
 use crate::api::{ElastiCacheRegion, ElastiCacheService};
 use crate::model::{Cache, Engine, EngineVersion, Host, MemberState, Status};
 
-pub(super) const GROUP: &str = "Action=CreateReplicationGroup&Version=2015-02-02&CacheNodeType=cache.t3.micro\
+pub(crate) const GROUP: &str = "Action=CreateReplicationGroup&Version=2015-02-02&CacheNodeType=cache.t3.micro\
      &ReplicationGroupDescription=d&ReplicationGroupId=";
 pub(super) const CLUSTER: &str =
     "Action=CreateCacheCluster&CacheNodeType=cache.t3.micro&CacheClusterId=";
@@ -40,7 +40,7 @@ impl EndpointPorts for Ports {
 
 /// The leaf elements of an XML response, each with its path.
 #[derive(Debug)]
-pub(super) struct Reply(Vec<(String, String)>);
+pub(crate) struct Reply(Vec<(String, String)>);
 
 impl Reply {
     fn parse(document: &[u8]) -> Reply {
@@ -81,19 +81,19 @@ impl Reply {
     }
 
     /// The text of the first XML leaf whose path has this suffix.
-    pub(super) fn text(&self, path: &str) -> Option<&str> {
+    pub(crate) fn text(&self, path: &str) -> Option<&str> {
         self.texts(path).first().copied()
     }
 }
 
 /// The test fixture: the ElastiCache service and its in-memory catalog.
-pub(super) struct World {
+pub(crate) struct World {
     service: ElastiCacheService,
-    pub(super) catalog: Catalog,
+    pub(crate) catalog: Catalog,
 }
 
 impl World {
-    pub(super) async fn new() -> World {
+    pub(crate) async fn new() -> World {
         World::with(&ENGINES, true, true).await
     }
 
@@ -140,7 +140,7 @@ impl World {
         }
     }
 
-    async fn call(&self, body: &str) -> (u16, Reply) {
+    pub(crate) async fn call(&self, body: &str) -> (u16, Reply) {
         let call = Call {
             region: "us-east-1".parse().unwrap(),
             account: AccountId::default(),
@@ -157,7 +157,7 @@ impl World {
     }
 
     /// The answer to a call that succeeds.
-    pub(super) async fn ok(&self, body: &str) -> Reply {
+    pub(crate) async fn ok(&self, body: &str) -> Reply {
         let (status, reply) = self.call(body).await;
         assert_eq!(status, 200, "{body}: {reply:?}");
         reply

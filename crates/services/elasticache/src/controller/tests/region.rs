@@ -11,6 +11,8 @@ pub(super) struct Region {
     pub(super) headless: bool,
     /// Whether the catalog's leader is new, and has received no lease renewal yet.
     pub(super) has_new_leader: bool,
+    /// How far the controller's clock is ahead.
+    pub(super) ahead_ms: u64,
 }
 
 pub(super) fn node(letter: char) -> NodeId {
@@ -36,8 +38,13 @@ impl Region {
             .iter()
             .fold(Txn::new(), |txn, node| txn.put(node.as_str(), &host));
         catalog.commit(txn.insert("c", cache)).await.unwrap();
+        Region::over(catalog)
+    }
+
+    pub(super) fn over(catalog: Catalog) -> Region {
         Region {
             catalog,
+            ahead_ms: 0,
             away: BTreeMap::new(),
             down: Vec::new(),
             has_new_leader: false,
@@ -136,7 +143,8 @@ impl Region {
         let sessions = self.sessions(&stored.record);
         let view = self.catalog.view();
         let roster = Roster::new(view, sessions, self.away.clone()).unwrap();
-        let world = World::poll(view, roster, &config).unwrap();
+        let mut world = World::poll(view, roster, &config).unwrap();
+        world.now.0 += self.ahead_ms;
         let plan = plan_cache(&world, &stored)?;
         self.catalog.commit(plan.txn).await.unwrap();
         Some(plan.what)
