@@ -1,4 +1,4 @@
-"""A major upgrade whose tool loses rows without a word is called off."""
+"""A major upgrade is called off if its tool loses rows without a word, or the later version cannot run a program."""
 
 import re
 
@@ -6,6 +6,7 @@ import pytest
 
 from harness import roots
 from harness.aws import Rds
+from harness.blue_green import Aurora, Instance, open_region
 from harness.database import Database
 from harness.mysql import MysqlDatabase
 from harness.poll import until
@@ -62,3 +63,30 @@ def test_mariadb_keeps_its_version_if_versioned_rows_come_out_hidden(rds):
     shop.ask("create table prices (n int primary key) with system versioning as select 1 as n")
     assert "rows of shop.prices" in upgrade_with(rds, "/usr/sbin/mariadbd", "usr/bin/mariadb-upgrade", "#!/bin/sh\n")
     assert shop.one("select count(*) from prices") == 1
+
+
+@pytest.mark.parametrize(
+    ("kind", "program", "earlier", "later", "word"),
+    [(Instance, "mariadb", "10.11", "11.8", "vector"), (Aurora, "mysql", "8.0", "8.4", "qualify")],
+    ids=["mariadb", "aurora-mysql"],
+)
+def test_a_program_with_a_reserved_word_is_named_before_any_downtime(make_region, kind, program, earlier, later, word):
+    source = kind(open_region(make_region, program, [earlier, later]), program, series=earlier)
+    shop = source.database
+    shop.ask("create table sales (n int primary key)")
+    shop.ask(f"create procedure report() select 1 as {word}")
+    shop.ask(f"create trigger noted after insert on sales for each row set @n = (select 1 as {word})")
+    shop.ask(f"create event sweep on schedule every 1 day disable do set @n = (select 1 as {word})")
+    shop.ask(f"create procedure quoted() select 1 as `{word}`")
+    target = {key.removeprefix("Target"): value for key, value in source.target(later).items()}
+
+    def refusal():
+        events = source.api.describe_events(SourceIdentifier="shop", SourceType=source_type)["Events"]
+        return next((event["Message"] for event in events if "not upgraded" in event["Message"]), None)
+
+    source_type = "db-cluster" if source.cluster else "db-instance"
+    with shop.connect() as session:
+        source.modify(**target, AllowMajorVersionUpgrade=True)
+        event = until(refusal, 180, "the upgrade is called off", pause=0.5)
+        session.execute("call report()")
+    assert sorted(re.findall(r"\w+ shop\.\w+", event)) == ["event shop.sweep", "procedure shop.report", "trigger shop.noted"]

@@ -43,7 +43,7 @@ const ALLOWED: &[(&str, usize)] = &[
     ("data/engines/src/trial/bench.rs", 1),
     ("data/images/src/tree.rs", 1),
     ("data/mysql/src/collations.rs", 2),
-    ("data/mysql/src/paths.rs", 1),
+    ("data/mysql/src/paths.rs", 2),
     ("data/mysql/src/plugin.rs", 2),
     ("data/mysql/src/tools.rs", 1),
     ("data/postgres/src/locales.rs", 1),

@@ -73,6 +73,7 @@ mod unopenable;
 mod unparsable;
 mod unrepeatable;
 mod upgrade;
+mod upgrade_check;
 mod variables;
 mod words;
 mod writes;

@@ -6,6 +6,7 @@
 //!   ROOT/data/            the data folder; a mount of its own for a member of a cluster
 //!   ROOT/log-mirror/      a standby's mirror of its primary's binary log
 //!   ROOT/tmp/             temporary tables and files: nothing in it outlives the server
+//!   ROOT/upgrade-check/   an empty server of a later version, during the check before an upgrade
 //!   ROOT/tls/             certificates
 //!   ROOT/log/             the server's log, those of slow and of all queries (see `logs`)
 //! ```
@@ -17,7 +18,7 @@ use std::path::{Path, PathBuf};
 use quorate_engines::logs::EngineLog;
 use quorate_engines::measure::bytes_below;
 use quorate_engines::{
-    EngineAccount, EngineError, EngineFolder, TlsFiles, TlsPem, durable, strays,
+    EngineAccount, EngineError, EngineFolder, TlsFiles, TlsPem, durable, remove_leftovers, strays,
 };
 
 use crate::flavour::Flavour;
@@ -144,6 +145,20 @@ impl MysqlPaths {
         self.root().join("tmp")
     }
 
+    /// Not beside the upgrade's copy: that is in an Aurora volume, where a starting reader would find its tablespaces.
+    pub(crate) fn upgrade_check(&self) -> PathBuf {
+        self.root().join("upgrade-check")
+    }
+
+    pub(crate) fn remove_upgrade_check(&self, account: &EngineAccount) -> Result<(), EngineError> {
+        let root = self.upgrade_check();
+        if !root.exists() {
+            return Ok(());
+        }
+        let removed = remove_leftovers(&root, account).and(durable::remove_tree(&root));
+        removed.map_err(EngineError::io(format!("remove {}", root.display())))
+    }
+
     /// The file with the server's I/O counts and times, which `module/io_timing.h` writes.
     pub(crate) fn io_totals(&self) -> PathBuf {
         self.folder.socket().join("io-totals")
@@ -217,6 +232,7 @@ impl MysqlPaths {
                 self.data().display()
             )))?;
         }
+        self.remove_upgrade_check(account)?;
         self.empty_tmp(account)
     }
 

@@ -88,6 +88,14 @@ impl MysqlServer {
         server
     }
 
+    /// The same server on another folder.
+    pub(crate) fn with_paths(&self, paths: MysqlPaths) -> MysqlServer {
+        MysqlServer {
+            paths,
+            ..self.clone()
+        }
+    }
+
     /// The paths of the server's files.
     #[must_use]
     pub fn paths(&self) -> &MysqlPaths {

@@ -6,6 +6,7 @@
 
 use quorate_engines::EngineError;
 
+use crate::admin::{AdminConnection, literal};
 use crate::binlog::Statement;
 use crate::running::RunningMysql;
 use crate::words::Words;
@@ -18,14 +19,21 @@ const SYNTAX_ERROR: u16 = 1064;
 /// Maximum size of a stored program that is checked. Twice this fits into the smallest default `max_allowed_packet`.
 const TEXT_BYTES_MAX: usize = 1 << 20;
 
-/// The definition of a stored program (routine, trigger or event), as the binlog has it.
+/// The definition of a stored program (routine, trigger or event).
 #[derive(Debug)]
 pub(crate) struct Program {
-    sql_mode: u64,
+    /// As an SQL value.
+    sql_mode: String,
     text: String,
 }
 
 impl Program {
+    /// A definition as `SHOW CREATE` gives it.
+    pub(crate) fn new(text: String, sql_mode: &str) -> Result<Program, EngineError> {
+        let sql_mode = literal(sql_mode)?;
+        Ok(Program { sql_mode, text })
+    }
+
     /// Extracts a stored program's definition. None for other statements, and for one that is too long or not UTF-8.
     pub(crate) fn of(statement: &Statement<'_>) -> Option<Program> {
         let mut words = Words::of(statement.text);
@@ -40,19 +48,19 @@ impl Program {
             text: text
                 .filter(|text| is_program && text.len() <= TEXT_BYTES_MAX)?
                 .to_owned(),
-            sql_mode: statement.sql_mode?,
+            sql_mode: statement.sql_mode?.to_string(),
         })
     }
-}
 
-/// Whether the server's parser rejects any of these stored program definitions. None of them is executed.
-pub(crate) async fn has_unparsable(
-    server: &RunningMysql,
-    programs: &[Program],
-) -> Result<bool, EngineError> {
-    let session = server.session();
-    for Program { sql_mode, text } in programs {
-        let text = hex::encode(text);
+    /// The parser's complaint, if it has one. The definition is not executed, but `session` keeps its `sql_mode`.
+    pub(crate) async fn syntax_error(
+        &self,
+        session: &AdminConnection,
+    ) -> Result<Option<String>, EngineError> {
+        if self.text.len() > TEXT_BYTES_MAX {
+            return Ok(None);
+        }
+        let (text, sql_mode) = (hex::encode(&self.text), &self.sql_mode);
         // Select a default database first: without one, the parser gives up at the stored program's name.
         for sql in [
             "USE mysql",
@@ -61,10 +69,23 @@ pub(crate) async fn has_unparsable(
             session.ask(DOING, sql).await?;
         }
         match session.ask(DOING, "PREPARE program FROM @program").await {
-            Err(error) if error.mysql_code() == Some(SYNTAX_ERROR) => return Ok(true),
-            Err(error) if error.mysql_code().is_none() => return Err(error),
+            Err(error) if error.mysql_code() == Some(SYNTAX_ERROR) => Ok(Some(error.to_string())),
+            Err(error) if error.mysql_code().is_none() => Err(error),
             // Other errors do not count: MySQL parses a valid definition, and then refuses to prepare it.
-            _ => {}
+            _ => Ok(None),
+        }
+    }
+}
+
+/// Whether the server's parser rejects any of these stored program definitions.
+pub(crate) async fn has_unparsable(
+    server: &RunningMysql,
+    programs: &[Program],
+) -> Result<bool, EngineError> {
+    let session = server.session();
+    for program in programs {
+        if program.syntax_error(&session).await?.is_some() {
+            return Ok(true);
         }
     }
     Ok(false)

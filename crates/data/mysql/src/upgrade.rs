@@ -2,27 +2,23 @@
 
 use std::ffi::OsString;
 use std::fs;
-use std::time::Duration;
 
 use quorate_engines::{Census, EngineError, blocking, durable};
 
-use crate::accounts::{convert_master_password, has_recorded_password};
+use crate::accounts::convert_master_password;
 use crate::census::{confirm_census, take_census};
 use crate::config::MysqlConfig;
 use crate::flavour::Flavour;
-use crate::install::MysqlVersion;
-use crate::password::{NATIVE, PasswordHash};
+use crate::password::PasswordHash;
 use crate::paths::MysqlPaths;
 use crate::replay::{START_MAX, STOP_MAX};
 use crate::running::RunningMysql;
 use crate::server::MysqlServer;
 use crate::still::copy_tree;
 use crate::tools::{option, run_beside};
+use crate::upgrade_check::{check_accounts, check_on_later_version, check_transactions};
 
-/// The first MySQL version without native password authentication.
-const WITHOUT_NATIVE: MysqlVersion = MysqlVersion(9, 0, 0);
 const MARIADB_TOOL: &str = "mariadb-upgrade";
-const CHECK_MAX: Duration = Duration::from_secs(60);
 
 /// A major version upgrade of one server's data, into a separate folder.
 #[derive(Debug, Clone)]
@@ -54,36 +50,12 @@ impl MysqlUpgrade {
     /// Checks for anything that is incompatible with the target version.
     ///
     /// # Errors
-    /// [`EngineError::Incompatible`] says what was found; [`EngineError::Mysql`], [`EngineError::Timeout`].
+    /// [`EngineError::Incompatible`] says what was found; [`EngineError::ExitedEarly`] if that version refuses the parameters;
+    /// [`EngineError::Mysql`], [`EngineError::Timeout`].
     pub async fn check(&self, running: &RunningMysql) -> Result<(), EngineError> {
-        let prepared = running
-            .ask_within(CHECK_MAX, "look for prepared transactions", "XA RECOVER")
-            .await?;
-        let refused = |why| Err(EngineError::Incompatible { why });
-        if !prepared.is_empty() {
-            return refused(format!(
-                "{} prepared transactions are pending (XA RECOVER): commit them or roll them back",
-                prepared.len()
-            ));
-        }
-        let install = &self.later.host().install;
-        if install.flavour == Flavour::Mariadb || install.version < WITHOUT_NATIVE {
-            return Ok(());
-        }
-        let old = format!(
-            "SELECT CAST(user AS CHAR) FROM mysql.user WHERE plugin = '{NATIVE}' AND NOT ({})",
-            has_recorded_password(&self.master.0, &self.master.1)?
-        );
-        let old = running.ask("look for old accounts", &old).await?;
-        let old: Vec<String> = old.iter().filter_map(|row| row.get(0)).collect();
-        if old.is_empty() {
-            return Ok(());
-        }
-        refused(format!(
-            "accounts log in by {NATIVE}, which MySQL {} lacks ({}): ALTER USER … IDENTIFIED WITH caching_sha2_password BY …",
-            install.version,
-            old.join(", ")
-        ))
+        check_transactions(running).await?;
+        check_accounts(running, &self.later, &self.master).await?;
+        check_on_later_version(running, &self.later, self.config.clone()).await
     }
 
     /// Copies the data of the `earlier` server, which has ended, upgrades the copy and compares it; durable when this returns.
