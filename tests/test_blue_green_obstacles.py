@@ -97,8 +97,10 @@ def test_row_security_late_refreshes_and_a_rotated_password_arrive_on_the_green_
     shop.ask("alter table secrets enable row level security, force row level security")
     shop.ask("create policy own on secrets using (current_user = session_user and n > 0)")
     shop.ask("create materialized view total as select count(*) as n from ledger; create unique index on total (n)")
+    shop.ask("create materialized view emptied as select 1")
     deployment = Deployment(source).provisioned()
     shop.ask("insert into secrets values (1)")
+    shop.ask("refresh materialized view emptied with no data")
 
     def refresh(session):
         with contextlib.suppress(*shop.ERRORS):
@@ -114,6 +116,7 @@ def test_row_security_late_refreshes_and_a_rotated_password_arrive_on_the_green_
     shop.parameters["password"] = "rotated-by-sql"
     shop.wait("select count(*) from secrets", 1)
     assert shop.one("table total") >= shown[-1]
+    assert shop.one("select ispopulated from pg_matviews where matviewname = 'emptied'") is False
 
 
 @pytest.mark.parametrize(("program", "series"), [("mariadb", None), ("mysql", "8.4")])
@@ -124,6 +127,7 @@ def test_large_rows_and_statements_that_mean_their_user_arrive_on_the_green_side
     shop.ask("create table files (n int primary key, name text, content longblob)")
     shop.ask(f"insert into files values (1, 'a', repeat('x', {limit * 2 // 5}))")
     shop.ask("create event tick on schedule every 1 hour disable do delete from ledger where id < 0")
+    shop.ask("create table tickets (n int auto_increment primary key)")
     for statement in ("create user analyst", "create user intern", "create role earlier"):
         shop.ask(statement)
     deployment = Deployment(source).provisioned()
@@ -135,8 +139,13 @@ def test_large_rows_and_statements_that_mean_their_user_arrive_on_the_green_side
         "grant earlier to intern",
     ):
         shop.ask(statement)
+    with shop.connect() as session:
+        for statement in ("begin", "insert into tickets values (41)", "rollback"):
+            session.execute(statement)
     deployment.switch_over()
     shop.wait("select name from files", "b")
+    shop.ask("insert into tickets values (null)")
+    assert shop.one("select n from tickets") == 42
     assert shop.one("select @@max_allowed_packet") == limit
     assert shop.one("select definer from information_schema.events") == f"{MASTER}@%"
     shop.ask("grant later to analyst")

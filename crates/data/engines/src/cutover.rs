@@ -33,9 +33,22 @@ pub enum TableKind {
     Nontransactional,
     /// A materialized view, whose rows are not replicated.
     MaterializedView,
+    /// A materialized view that was created or refreshed `WITH NO DATA`.
+    UnpopulatedView,
 }
 
-/// A sequence, which PostgreSQL's logical replication leaves out.
+impl TableKind {
+    /// Whether it is a materialized view, with or without data.
+    #[must_use]
+    pub fn is_view(self) -> bool {
+        matches!(
+            self,
+            TableKind::MaterializedView | TableKind::UnpopulatedView
+        )
+    }
+}
+
+/// A counter that logical replication leaves out: a sequence of PostgreSQL, or a table's next `AUTO_INCREMENT` value.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the fields are the arguments of setval")]
 pub struct SequenceValue {
@@ -109,7 +122,7 @@ pub trait Cutover: Send + Sync {
     /// Takes a snapshot from which a table's checksum is computed later. Equal rows have equal checksums in every engine version.
     async fn snapshot(&self, table: &TableSpec) -> Result<PendingChecksum, EngineError>;
 
-    /// Refreshes a materialized view.
+    /// Refreshes a materialized view, or empties it, as its kind says.
     async fn refresh(&self, view: &TableSpec) -> Result<(), EngineError>;
 
     /// The materialized views that may have been refreshed since the last call, in the order in which to refresh them.

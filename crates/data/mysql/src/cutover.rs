@@ -11,6 +11,7 @@ use quorate_engines::{
 use crate::admin::{identifier, literal};
 use crate::archiving::logged_by;
 use crate::checksums::{KEEP_ROWS, SESSION, column, first};
+use crate::counters;
 use crate::domains::{of_primaries, transactions_until};
 use crate::external::{APPLIER_USER, PROGRESS, SOURCE};
 use crate::gtid_set::GtidSet;
@@ -21,7 +22,7 @@ use crate::{Flavour, REPLICATION_USER, RunningMysql, keep_external_source};
 const DOING: &str = "replicate between blue and green";
 /// Timeout for queries that scan or list tables. It equals the longest allowed switchover.
 const SCAN_MAX: Duration = Duration::from_secs(3_600);
-const OF_USERS: &str =
+pub(crate) const OF_USERS: &str =
     "table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')";
 
 const SLOW_STATEMENT: &str = "SELECT 1 FROM information_schema.processlist \
@@ -265,13 +266,12 @@ impl Cutover for RunningMysql {
     }
 
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {
-        // A blue/green switchover has no sequence values to copy. Replicated rows advance the auto-increment counters, and MariaDB
-        // replicates its sequences.
-        Ok(Vec::new())
+        // MariaDB replicates its sequences.
+        counters::in_time(counters::list(self)).await
     }
 
-    async fn complete(&self, _sequences: &[SequenceValue]) -> Result<(), EngineError> {
-        // Nothing to wait for: the applier's commits are already as durable as a client's.
-        Ok(())
+    async fn complete(&self, sequences: &[SequenceValue]) -> Result<(), EngineError> {
+        // There is nothing to wait for: the applier's commits are already as durable as a client's.
+        counters::in_time(counters::raise(self, sequences)).await
     }
 }

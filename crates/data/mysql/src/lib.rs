@@ -23,6 +23,7 @@ mod clone;
 mod collations;
 mod config;
 mod copy;
+mod counters;
 mod cutover;
 mod domains;
 mod error;

@@ -10,12 +10,21 @@ use crate::checksums::SESSION;
 use crate::error::sql_error;
 use crate::roles::literal;
 
-/// Lists the users' tables. Materialized views come last, in the order of their creation: one may read another.
+fn view_kind(is_populated: bool) -> TableKind {
+    if is_populated {
+        TableKind::MaterializedView
+    } else {
+        TableKind::UnpopulatedView
+    }
+}
+
+/// Lists the users' tables. Materialized views come last, in the order of their creation: one may read another. So
+/// those without data come after the others.
 pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<TableSpec>, EngineError> {
     let sql = format!(
         "SELECT c.oid::regclass::text, ARRAY(SELECT quote_ident(attname) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum),
-            coalesce(pg_table_size(c.oid), 0), relkind = 'm'
-        FROM {RELATIONS} AND relkind IN ('r', 'm') AND relispopulated ORDER BY relkind DESC, c.oid"
+            coalesce(pg_table_size(c.oid), 0), relkind = 'm', relispopulated
+        FROM {RELATIONS} AND relkind IN ('r', 'm') ORDER BY relkind DESC, relispopulated DESC, c.oid"
     );
     let mut tables = Vec::new();
     for database in databases(server).await? {
@@ -29,7 +38,7 @@ pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<TableSpec>, Eng
             columns: row.get(1),
             bytes: row.get::<_, i64>(2).unsigned_abs(),
             kind: if row.get(3) {
-                TableKind::MaterializedView
+                view_kind(row.get(4))
             } else {
                 TableKind::Transactional
             },
@@ -71,9 +80,7 @@ pub(super) async fn snapshot(
     let session = Session::open(server, &table.database).await?;
     let name = &table.name;
     let unpopulated = "SELECT FROM pg_class WHERE oid = $1::text::regclass AND NOT relispopulated";
-    if table.kind == TableKind::MaterializedView
-        && !session.rows(unpopulated, &[name]).await?.is_empty()
-    {
+    if table.kind.is_view() && !session.rows(unpopulated, &[name]).await?.is_empty() {
         return Ok(Box::pin(async { Ok(String::from("unpopulated")) }));
     }
     session
@@ -99,7 +106,12 @@ pub(super) async fn snapshot(
 /// as the view's owner.
 pub(super) async fn refresh(server: &RunningPostgres, view: &TableSpec) -> Result<(), EngineError> {
     let session = Session::open(server, &view.database).await?;
-    session.run(&format!("SET statement_timeout = 0; SET search_path = \"$user\", public; REFRESH MATERIALIZED VIEW {}", view.name)).await
+    let data = if view.kind == TableKind::UnpopulatedView {
+        "NO DATA"
+    } else {
+        "DATA"
+    };
+    session.run(&format!("SET statement_timeout = 0; SET search_path = \"$user\", public; REFRESH MATERIALIZED VIEW {} WITH {data}", view.name)).await
 }
 
 /// The materialized views that were refreshed since the last call. A refresh makes a new file, or else counts as changed rows. A
@@ -109,8 +121,8 @@ pub(super) async fn refreshed_views(
 ) -> Result<Vec<TableSpec>, EngineError> {
     let sql = format!(
         "SELECT c.oid::regclass::text, concat((relfilenode, pg_stat_get_tuples_inserted(c.oid), pg_stat_get_tuples_deleted(c.oid),
-            CASE WHEN NOT current_setting('track_counts')::bool THEN random() END))
-        FROM {RELATIONS} AND relkind = 'm' AND relispopulated ORDER BY c.oid"
+            CASE WHEN NOT current_setting('track_counts')::bool THEN random() END)), relispopulated
+        FROM {RELATIONS} AND relkind = 'm' ORDER BY relispopulated DESC, c.oid"
     );
     let mut known = server.view_versions.lock().await;
     let mut views = Vec::new();
@@ -123,7 +135,7 @@ pub(super) async fn refreshed_views(
                     name,
                     columns: Vec::new(),
                     bytes: 0,
-                    kind: TableKind::MaterializedView,
+                    kind: view_kind(row.get(2)),
                 });
             }
         }

@@ -5,7 +5,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use quorate_engines::{Cutover, TableKind, TableSpec};
+use quorate_engines::{Cutover, TableSpec};
 
 use super::calls::{REACH_WITHIN, Request};
 use crate::agent::{AgentHost, StepError};
@@ -31,7 +31,7 @@ impl Comparison<'_> {
         let mut found = Vec::new();
         self.blue.refreshed_views().await?;
         for table in self.blue.tables().await? {
-            let is_view = table.kind == TableKind::MaterializedView;
+            let is_view = table.kind.is_view();
             if (is_view || table.bytes < SMALL_BYTES)
                 && self
                     .checksums(&table, None)
