@@ -182,8 +182,7 @@ mod tests {
     use crate::api::tests::world::World as Region;
     use crate::controller::modify::plan_modification;
     use crate::controller::world::tests::poll;
-    use crate::model::Snapshot;
-    use crate::model::SnapshotStatus;
+    use crate::model::{ApplyMethod, ParameterGroup, ParameterSetting, Snapshot, SnapshotStatus};
 
     async fn next(region: &Region) -> Instance {
         let world = poll(region);
@@ -280,6 +279,35 @@ mod tests {
         let two = region.instance("two").await;
         assert_eq!((two.status, two.upgrade), (Status::Available, None));
         assert!(plan_two().is_none());
+    }
+
+    #[tokio::test]
+    async fn a_replica_is_warned_that_the_later_group_lacks_its_delay() {
+        let region = Region::new().await;
+        region.available("one", "&EngineVersion=15.18").await;
+        let group = "DBParameterGroupName=late&DBParameterGroupFamily=postgres15&Description=d";
+        region
+            .ok(&format!("Action=CreateDBParameterGroup&{group}"))
+            .await;
+        let delay = |group: &mut ParameterGroup| {
+            let setting = ParameterSetting {
+                value: String::from("3600000"),
+                apply_method: ApplyMethod::Immediate,
+                ignored: None,
+            };
+            let name = quorate_postgres::APPLY_DELAY.to_owned();
+            group.settings.insert(name, setting).is_none()
+        };
+        region.catalog.update("late", delay).await.unwrap();
+        let mut replica = region.instance("one").await;
+        replica.settings.parameter_group = String::from("late");
+        let warning = |next| delay_warning(&poll(&region), &replica, next);
+        assert!(
+            warning("default.postgres16")
+                .unwrap()
+                .contains("lacks recovery_min_apply_delay")
+        );
+        assert_eq!(warning("late"), None);
     }
 
     #[tokio::test]
