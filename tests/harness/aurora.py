@@ -22,7 +22,7 @@ class Clusters:
         self.region, self.name = region, name
         self.api = client(region, name=name)
 
-    def create(self, cluster, members=1, **more):
+    def create(self, cluster, members=1, within=AVAILABLE_S, **more):
         """Makes a cluster with so many instances, and waits until all are available."""
         arguments = {
             "DBClusterIdentifier": cluster,
@@ -36,8 +36,8 @@ class Clusters:
         for number in range(1, members + 1):
             self.add(cluster, f"{cluster}-{number}", wait=False)
         for number in range(1, members + 1):
-            self.wait_instance(f"{cluster}-{number}")
-        return self.wait(cluster, lambda found: found["Status"] == "available", "available")
+            self.wait_instance(f"{cluster}-{number}", within=within)
+        return self.wait(cluster, lambda found: found["Status"] == "available", "available", within)
 
     def add(self, cluster, instance, wait=True, **more):
         """Adds an instance to a cluster."""

@@ -106,7 +106,7 @@ class Rds:
         waiter = self.api.get_waiter("db_instance_available")
         waiter.wait(DBInstanceIdentifier=identifier, WaiterConfig=_polls(within))
         # Its first backup may have begun since.
-        return self.wait(identifier, lambda found: found["DBInstanceStatus"] == "available", "available")
+        return self.wait(identifier, lambda found: found["DBInstanceStatus"] == "available", "available", within)
 
     def wait(self, identifier, condition, what, within=AVAILABLE_S):
         """The description, once `condition` holds for it."""

@@ -166,7 +166,7 @@ class MultiAzCluster(SqlSubject):
         super().__init__(region, name)
         self.clusters = Clusters(region)
         shape = {"DBClusterInstanceClass": "db.m5d.large", "AllocatedStorage": 100, "StorageType": "io1", "Iops": 1000}
-        described = self.clusters.create(name, members=0, Engine=engine, **shape)
+        described = self.clusters.create(name, members=0, within=_CREATED_S, Engine=engine, **shape)
         self.FOLDER = f"members/*{described['DbClusterResourceId'].partition('-')[2]}"
         endpoint = {"DBInstanceIdentifier": name, "Endpoint": endpoint_of(described, reader=False)}
         self.begin((Database if engine == "postgres" else MysqlDatabase)(region, endpoint))
@@ -188,7 +188,7 @@ class Aurora(SqlSubject):
     def __init__(self, region, name):
         super().__init__(region, name)
         self.clusters = Clusters(region)
-        self.clusters.create(name)
+        self.clusters.create(name, within=_CREATED_S)
         self.ARCHIVED = ("rds/cluster-backup", "rds/cluster-snapshot")
         self.begin(self.clusters.database(name))
 

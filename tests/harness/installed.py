@@ -4,6 +4,7 @@ import json
 import os
 import shlex
 import socket
+import threading
 
 from .aws import Rds
 from .database import Database
@@ -39,8 +40,8 @@ class InstalledRegion:
 
     def ca_file(self, _region=None):
         path = self.folder / "ca.pem"
-        # Clients in other threads may be reading it.
-        unfinished = path.with_suffix(".new")
+        # Clients in other threads may be reading or writing it.
+        unfinished = path.with_suffix(f".{threading.get_ident()}")
         unfinished.write_text(self.quorate("ca"))
         unfinished.rename(path)
         return path
