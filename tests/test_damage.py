@@ -121,10 +121,12 @@ def test_tables_that_come_and_go_are_no_damage(region, rds, shop, engine):
         (Path.unlink, "shop.sales cannot be opened"),
         (lambda file: file.with_suffix(".frm").unlink(), "sales.frm is missing"),
         (lambda file: overwrite(file, 10 * PAGE, content(file)[8 * PAGE : 10 * PAGE]), "page 5 of shop/sales.ibd"),
+        (lambda file: overwrite(file.parent / "../mysql/time_zone.frm", 0, bytes(512)), "mysql.time_zone cannot"),
+        (lambda file: (file.parent / "../mysql/help_topic.frm").unlink(), "help_topic.frm is missing"),
     ],
-    ids=["rows", "definition", "misplaced-page"],
+    ids=["rows", "definition", "misplaced-page", "system-table", "system-definition"],
 )
-def test_a_table_that_innodb_has_lost_is_found(region, rds, shop, harm, finding):
+def test_a_table_that_mariadb_has_lost_is_found(region, rds, shop, harm, finding):
     database = shop("mariadb")
     file = table_file(database, "primary")
     region.stop()
@@ -133,6 +135,20 @@ def test_a_table_that_innodb_has_lost_is_found(region, rds, shop, harm, finding)
     region.run("wait", within=120)
     assert finding in region.run("scrub", database.identifier, check=False).stdout
     wait_rebuilt(database)
+    assert_both_copies_have_all(database)
+
+
+@pytest.mark.parametrize("harm", [Path.unlink, lambda file: overwrite(file, 0, bytes(512))], ids=["missing", "zeroed"])
+def test_a_standby_gets_in_sync_although_the_table_of_probes_is_damaged(region, shop, harm):
+    database = shop("mariadb")
+    file = data_of(database, "standby") / "mysql/rds_heartbeat2.frm"
+    region.stop()
+    harm(file)
+    region.start()
+    region.run("wait", within=120)
+    _, standby = faults.wait_in_sync(region, database.identifier)
+    Rds(region).api.reboot_db_instance(DBInstanceIdentifier=database.identifier, ForceFailover=True)
+    until(lambda: faults.wait_in_sync(region, database.identifier)[0] == standby, 60, "the damaged copy leads")
     assert_both_copies_have_all(database)
 
 

@@ -31,7 +31,11 @@ ROUNDS = {
         "mariadb follower data/relay.N short cold",
         "cache leader data/appendonlydir/appendonly.aof.N.incr.aof unreadable cold",
     ),
-    "promotion": ("leader", "mariadb follower data/mysql/event.MAI short cold"),
+    "promotion": (
+        "leader",
+        "mariadb follower data/mysql/event.MAI short cold",
+        "postgres follower data/pg_multixact/offsets/N short cold",
+    ),
     "metadata": ("follower", "mariadb follower data/master.info unreadable cold"),
     "source": ("leader", "postgres follower data/global/N_vm unreadable cold"),
     "grants": (None, "mariadb leader data/mysql/tables_priv.MAD zeroed cold"),

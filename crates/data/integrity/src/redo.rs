@@ -165,7 +165,6 @@ impl Ring {
 const BLOCK_BYTES: u64 = 512;
 const BLOCKS_AT: u64 = 2_048;
 
-/// MySQL's files: each has a header, and blocks that carry their number, their used length and a checksum.
 /// The LSN of MySQL's last checkpoint; none for MariaDB. Blocks.
 pub(crate) fn mysql_checkpoint(data: &Path) -> io::Result<Option<u64>> {
     // A running server renames these files.
@@ -200,6 +199,7 @@ fn read_headers(folder: &Path) -> io::Result<(RedoFiles, Option<u64>)> {
     Ok((files, checkpoint.filter(|lsn| *lsn > 0)))
 }
 
+/// MySQL's files: each has a header, and blocks that carry their number, their used length and a checksum.
 fn scan_mysql(folder: &Path) -> io::Result<Option<LogScan>> {
     let (mut files, Some(checkpoint)) = read_headers(folder)? else {
         return Ok(None);

@@ -18,6 +18,7 @@ use crate::accounts::make_certified;
 use crate::admin::literal;
 use crate::flavour::Flavour;
 use crate::running::RunningMysql;
+use crate::unopenable::is_damage;
 
 /// The name prefix of all standby accounts.
 pub(crate) const USER_PREFIX: &str = "rdsstandby_";
@@ -36,9 +37,10 @@ const HEARTBEATS: &str = "CREATE TABLE IF NOT EXISTS mysql.rds_heartbeat2 (id IN
     ENGINE = InnoDB";
 const PROBE: &str =
     "INSERT INTO mysql.rds_heartbeat2 VALUES (1, 1) ON DUPLICATE KEY UPDATE value = value + 1";
-/// The server's error codes for an unknown thread and an unknown table.
+/// The server's error codes for an unknown thread, an unknown table, and a table that exists.
 pub(crate) const NO_SUCH_THREAD: u16 = 1094;
 pub(crate) const NO_SUCH_TABLE: u16 = 1146;
+const TABLE_EXISTS: u16 = 1050;
 
 /// The name of the replication account for one incarnation of a standby.
 #[must_use]
@@ -137,16 +139,29 @@ pub(crate) async fn briefly(
     call.await.unwrap_or(Ok(()))
 }
 
-/// Commits a heartbeat row. Creates the heartbeat table if it is missing, as at first or after a user dropped it.
+/// Commits a heartbeat row. Creates the heartbeat table if it is missing, as at first or after a user dropped it, or damaged.
 async fn probe(server: &RunningMysql) -> Result<(), EngineError> {
     const DOING: &str = "ask the standby";
-    match server.run(DOING, PROBE).await {
+    let write = async || match server.run(DOING, PROBE).await {
         Err(error) if error.mysql_code() == Some(NO_SUCH_TABLE) => {
             server.run(DOING, HEARTBEATS).await?;
             server.run(DOING, PROBE).await
         }
         requested => requested,
+    };
+    // Without a probe no standby gets in sync, and so none could replace this copy. The first drop may remove only a damaged
+    // definition, and leave InnoDB's table.
+    for _ in 0..2 {
+        match write().await {
+            Err(error) if is_damage(&error) || error.mysql_code() == Some(TABLE_EXISTS) => {
+                server
+                    .run(DOING, "DROP TABLE IF EXISTS mysql.rds_heartbeat2")
+                    .await?;
+            }
+            written => return written,
+        }
     }
+    write().await
 }
 
 /// Makes every commit wait for the standby, and returns once the standby also has all earlier commits.

@@ -1,8 +1,9 @@
 //! Finds the tables whose files the server cannot open: missing ones, and those with a damaged definition or header.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, io};
 
 use quorate_engines::EngineError;
 use quorate_integrity::{BAD_PAGES_MAX, BadPage, PageFault};
@@ -16,7 +17,7 @@ const DOING: &str = "open the tables";
 const SLOW_MAX: Duration = Duration::from_secs(600);
 /// With only these columns, the server opens no table for the list.
 const TABLES: &str = "SELECT table_schema, table_name FROM information_schema.tables \
-    WHERE table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')";
+    WHERE table_schema NOT IN ('sys', 'information_schema', 'performance_schema')";
 const INNODB_TABLES: &str = "SELECT name FROM information_schema.innodb_sys_tables";
 /// A statement changes InnoDB's table and its definition one after the other.
 const RENAME_WAIT: Duration = Duration::from_secs(3);
@@ -26,7 +27,7 @@ const VIEWS: &str = "SELECT table_schema, table_name FROM information_schema.vie
 const DAMAGE: [u16; 5] = [1017, 1033, 1812, 1877, 1932];
 
 impl RunningMysql {
-    /// Opens each table of the users, or those of them that are named as `DATABASE.TABLE`. A locked one is passed over.
+    /// Opens each table, also those of the server itself, or those of them that are named as `DATABASE.TABLE`. A locked one is passed over.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -66,7 +67,7 @@ impl RunningMysql {
         Ok(bad)
     }
 
-    /// The missing definitions of tables that InnoDB has. MariaDB lists its tables by these files, and so forgets such a table.
+    /// The missing definitions of tables that InnoDB has, and of the server's own. MariaDB lists its tables by these files, and so forgets such a table.
     async fn lost_definitions(
         &self,
         only: Option<&[PathBuf]>,
@@ -77,6 +78,7 @@ impl RunningMysql {
                 .ask_within(SLOW_MAX, DOING, INNODB_TABLES)
                 .await?;
             let files = rows.iter().filter_map(|row| definition_of(&column(row, 0)));
+            let files = files.chain(system_definitions(&self.paths().data())?);
             let files = files.filter(|file| only.is_none_or(|only| only.contains(file)));
             Ok::<_, EngineError>(BTreeSet::from_iter(
                 files.filter(|file| !self.paths().data().join(file).exists()),
@@ -96,6 +98,21 @@ impl RunningMysql {
     }
 }
 
+/// The files that define MariaDB's own Aria tables.
+fn system_definitions(data: &Path) -> Result<Vec<PathBuf>, EngineError> {
+    let list = || -> io::Result<Vec<PathBuf>> {
+        let entries = fs::read_dir(data.join("mysql"))?;
+        entries
+            .map(|it| Ok(Path::new("mysql").join(it?.file_name())))
+            .collect()
+    };
+    let files = list().map_err(EngineError::io(DOING))?;
+    let indexes = files
+        .iter()
+        .filter(|it| it.extension().is_some_and(|it| it == "MAI"));
+    Ok(indexes.map(|it| it.with_extension("frm")).collect())
+}
+
 /// The file that defines one of InnoDB's tables; none for its own tables, and for those of a statement that is under way.
 fn definition_of(name: &str) -> Option<PathBuf> {
     let (database, table) = name.split_once('/')?;
@@ -107,7 +124,7 @@ fn definition_of(name: &str) -> Option<PathBuf> {
     Some(PathBuf::from(format!("{database}/{table}.frm")))
 }
 
-fn is_damage(error: &EngineError) -> bool {
+pub(crate) fn is_damage(error: &EngineError) -> bool {
     // MariaDB passes on InnoDB's own number for a missing tablespace.
     const OF_STORAGE_ENGINE: u16 = 1030;
     error.mysql_code().is_some_and(|code| {

@@ -12,7 +12,7 @@ use crate::agent::disposal::FRESH_COPY;
 use crate::agent::member::Member;
 use crate::agent::upgrading::Upgrading;
 use crate::decide::lifecycle::may_forget_copies;
-use crate::decide::member::{MemberFacts, MemberStep, decide_member};
+use crate::decide::member::{CopyFacts, MemberFacts, MemberStep, decide_member};
 use crate::events::instance_event;
 use crate::model::{EngineState, EventCategory, MemberReport, Status, reported_name};
 
@@ -119,7 +119,10 @@ impl Driven for Member {
         }
         self.last_step = Some(step.clone());
         let progress = self.perform(&assignment, &facts, step).await?;
-        self.setback = None;
+        // An engine that crashes at each promotion starts well in between.
+        if !facts.leads || !matches!(facts.copy, CopyFacts::Followed(_)) {
+            self.setback = None;
+        }
         if stops_reader {
             self.release_proxies(&assignment).await?;
         }

@@ -13,7 +13,7 @@ use crate::model::EventCategory;
 /// Longer than the faults that pass by themselves.
 const LASTING_AFTER: Duration = Duration::from_secs(20);
 
-/// The failures since the last step that has succeeded.
+/// The failures since the last step that has succeeded, or since a promotion began.
 #[derive(Debug)]
 pub(crate) struct Setback {
     since: Instant,
