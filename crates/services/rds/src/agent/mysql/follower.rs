@@ -87,7 +87,7 @@ impl Member {
             .or(trouble(state).filter(|_| is_hopeless(state)));
         let is_kept = is_replica
             && self
-                .keeps_own_writes(assignment, server, failure.as_deref())
+                .keeps_own_data(assignment, server, failure.as_deref())
                 .await?;
         let differs = renewal.is_some();
         let mut takeover = self

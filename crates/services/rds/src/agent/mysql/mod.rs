@@ -7,7 +7,7 @@ mod follower;
 mod installs;
 mod instance;
 mod log_mirror;
-mod own_writes;
+mod own_data;
 mod seed;
 mod snapshot;
 mod standby;

@@ -1,7 +1,7 @@
-//! A read replica of MySQL or MariaDB that clients have written to. It holds the only copy of those writes.
+//! A read replica of MySQL or MariaDB that holds what no other copy has: clients' own writes, or the data from before its delay.
 
 use quorate_base::Epoch;
-use quorate_mysql::RunningMysql;
+use quorate_mysql::{RunningMysql, delay_in_force};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
@@ -17,22 +17,30 @@ impl Member {
     }
 
     /// Returns whether this replica must not be copied afresh despite a `failure` to follow its source, and records that.
-    pub(super) async fn keeps_own_writes(
+    pub(super) async fn keeps_own_data(
         &self,
         assignment: &Assignment,
         server: &RunningMysql,
         failure: Option<&str>,
     ) -> Result<bool, StepError> {
-        let is_kept = failure.is_some()
-            && server
-                .has_writes_of(&self.own_server_ids(assignment))
-                .await?;
+        let kept = if failure.is_none() {
+            None
+        } else if server
+            .has_writes_of(&self.own_server_ids(assignment))
+            .await?
+        {
+            Some(
+                "It has writes of its own, so it is not copied afresh. Remove the conflict and CALL mysql.rds_start_replication",
+            )
+        } else if delay_in_force(server).await? > Some(0) {
+            Some("It is delayed, so it is not copied afresh. Set its delay to 0")
+        } else {
+            None
+        };
+        let is_kept = kept.is_some();
         if is_kept != assignment.instance().is_replication_broken {
-            let message = failure.filter(|_| is_kept).map(|why| {
-                format!(
-                    "The read replica differs from its source: {why}. It has writes of its own, so it is not copied afresh. Remove \
-                     the conflict and CALL mysql.rds_start_replication, promote it, or rebuild it by quorate copies"
-                )
+            let message = failure.zip(kept).map(|(why, kept)| {
+                format!("The read replica differs from its source: {why}. {kept}, promote it, or rebuild it by quorate copies")
             });
             let event = message.as_deref().map(|it| (it, EventCategory::Failure));
             let note = |instance: &mut Instance| instance.is_replication_broken = is_kept;
