@@ -135,6 +135,12 @@ impl PostgresServer {
         }
         if !config.is_logical() {
             logical_slots::remove_log_hold(paths)?;
+            if let Some(slot) = logical_slots::any_logical_slot(paths) {
+                return Err(EngineError::Parameter {
+                    parameter: String::from("rds.logical_replication"),
+                    why: format!("it must be 1 until the replication slot {slot} is dropped"),
+                });
+            }
         }
         // Load the modules on a standby too: it may be promoted, and libraries are only loaded at startup.
         let modules = Modules::provide(&self.host, paths).await;

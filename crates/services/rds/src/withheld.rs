@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_engines::EngineError;
 use quorate_postgres::RECOVERY_TARGET;
 
-use crate::model::ParameterGroup;
-use crate::offerings::{ACCEPTED_PASSWORDS, FORCE_SSL};
+use crate::model::{ApplyMethod, ParameterGroup, ParameterSetting};
+use crate::offerings::{ACCEPTED_PASSWORDS, FORCE_SSL, LOGICAL_REPLICATION};
 
 /// The most parameters that are omitted one at a time to get an engine started. After that, all are omitted together.
 const SINGLY_MAX: usize = 32;
@@ -71,6 +71,16 @@ impl Withheld {
                 ..Withheld::default()
             };
         }
+        // The data needs it, whether the group turns it off or lacks it.
+        if matches!(error, EngineError::Parameter { parameter, .. } if parameter == LOGICAL_REPLICATION)
+            && self.names.insert(LOGICAL_REPLICATION.to_owned())
+        {
+            if !matches!(self.search, Search::Runs(_)) {
+                self.reason = error.reason();
+                self.search = Search::Runs(Suspects::of(group));
+            }
+            return true;
+        }
         match &mut self.search {
             // The engine fails even without the suspected parameters. Search afresh at the next start, since the failure may have
             // another, transient cause.
@@ -89,10 +99,16 @@ impl Withheld {
                 let Some(names) = suspects.next(&error.to_string()) else {
                     return self.give_up();
                 };
-                self.names = names;
+                self.names.retain(|name| name == LOGICAL_REPLICATION);
+                self.names.extend(names);
                 true
             }
         }
+    }
+
+    /// Call it before each start: the slot that has kept logical replication on may have been dropped.
+    pub fn forget_slots(&mut self) {
+        self.names.remove(LOGICAL_REPLICATION);
     }
 
     fn give_up(&mut self) -> bool {
@@ -124,6 +140,21 @@ impl Withheld {
     }
 }
 
+impl ParameterGroup {
+    /// Takes out the settings that [`Withheld::names`] has named. To withhold logical replication's "off" is to turn it on.
+    pub fn withhold(&mut self, names: &BTreeSet<String>) {
+        self.settings.retain(|name, _| !names.contains(name));
+        if names.contains(LOGICAL_REPLICATION) {
+            let on = ParameterSetting {
+                value: String::from("1"),
+                apply_method: ApplyMethod::PendingReboot,
+                ignored: None,
+            };
+            self.settings.insert(LOGICAL_REPLICATION.to_owned(), on);
+        }
+    }
+}
+
 #[derive(Debug)]
 struct Suspects {
     /// The values that the group sets, by name.
@@ -138,7 +169,12 @@ impl Suspects {
     fn of(group: Option<&ParameterGroup>) -> Suspects {
         let settings = group.into_iter().flat_map(|group| &group.settings);
         // Without its recovery target, a replica would apply what its user wants to keep out.
-        let never = [NEVER_WITHHELD.as_slice(), &RECOVERY_TARGET].concat();
+        let never = [
+            NEVER_WITHHELD.as_slice(),
+            &RECOVERY_TARGET,
+            &[LOGICAL_REPLICATION],
+        ]
+        .concat();
         let settings = settings.filter(|(name, _)| !never.contains(&name.as_str()));
         let settings: BTreeMap<String, String> = settings
             .filter_map(|(name, setting)| Some((name.clone(), setting.effective()?.to_owned())))
@@ -180,7 +216,6 @@ impl Suspects {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{ApplyMethod, ParameterSetting};
 
     #[test]
     fn the_parameters_that_the_engine_names_are_left_out_first_and_tls_never() {

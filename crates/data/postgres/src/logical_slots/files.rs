@@ -105,6 +105,19 @@ pub(crate) fn remove_stale_slots(paths: &MemberPaths) -> Result<(), EngineError>
     names.iter().try_for_each(|name| remove_slot(paths, name))
 }
 
+/// The name of a lasting logical slot, if the data has one. The server itself reports files that cannot be read.
+pub(crate) fn any_logical_slot(paths: &MemberPaths) -> Option<String> {
+    /// In `ReplicationSlotOnDisk`, the slot's database and then its persistency.
+    const FIELDS: Range<usize> = 80..88;
+    let is_logical = |name: &String| {
+        let state = fs::read(slot_folder(paths, name).join("state")).unwrap_or_default();
+        let fields = state.get(FIELDS).filter(|_| !name.contains('.'));
+        fields.is_some_and(|it| it[..4] != [0; 4] && it[4..] == [0; 4])
+    };
+    let names = names_in(&paths.data().join("pg_replslot")).ok()?;
+    names.into_iter().find(is_logical)
+}
+
 fn remove_slot(paths: &MemberPaths, name: &str) -> Result<(), EngineError> {
     // Rename to `.tmp` first, as PostgreSQL does. A half-deleted slot would block its start, but it cleans up `.tmp` folders.
     let condemned = slot_folder(paths, &format!("{name}.tmp"));

@@ -15,7 +15,7 @@ mod recorder;
 mod retention;
 mod takeover;
 
-pub(crate) use files::{remove_log_hold, remove_stale_slots};
+pub(crate) use files::{any_logical_slot, remove_log_hold, remove_stale_slots};
 pub use recorder::SlotRecorder;
 pub use retention::SlotRetention;
 pub use takeover::{CarriedSlots, LostSlot, SlotTakeover};

@@ -141,7 +141,7 @@ impl Assignment {
         names: &BTreeSet<String>,
     ) -> Result<MemberParameters, StepError> {
         let mut groups = self.groups();
-        groups.settings.retain(|name, _| !names.contains(name));
+        groups.withhold(names);
         member_parameters(self.cluster(), self.member(), &groups)
             .map_err(|e| StepError::Configuration(e.to_string()))
     }

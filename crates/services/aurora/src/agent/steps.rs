@@ -7,6 +7,7 @@ use rand::Rng;
 
 use quorate_control::Progress;
 use quorate_disposal::Disposal;
+use quorate_engines::EngineError;
 use quorate_rds::agent::{StepError, listen_address};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
 use quorate_rds::clusters::records;
@@ -219,8 +220,7 @@ impl Member {
         let mountpoint = self.mountpoint(slot);
         // An earlier incarnation of this node may have left a stale mount.
         take_away(&mountpoint);
-        std::fs::create_dir_all(&mountpoint)
-            .map_err(quorate_engines::EngineError::io("make a mount point"))?;
+        std::fs::create_dir_all(&mountpoint).map_err(EngineError::io("make a mount point"))?;
         let layout = self.layout(assignment)?;
         let moving = matches!(mode, MountMode::Reader { follows: true, .. }).then(Moving::new);
         let spec = MountSpec {
@@ -269,7 +269,7 @@ impl Member {
             assignment.engine().make_files(self, assignment).await?;
         }
         std::fs::write(self.paths.data().join(INITIALIZED), b"")
-            .map_err(quorate_engines::EngineError::io("mark the volume as made"))?;
+            .map_err(EngineError::io("mark the volume as made"))?;
         Ok(Progress::Done)
     }
 
@@ -281,7 +281,15 @@ impl Member {
     ) -> Result<(), StepError> {
         self.report_state(assignment, AuroraEngineState::Starting, None);
         let listen = listen_address(&self.host.base, assignment.member().address)?;
-        let engine = self.launch(assignment, listen, part, self.slot).await?;
+        let (digest, groups) = (assignment.parameters()?.digest, assignment.groups());
+        self.withheld.forget_slots();
+        let engine = loop {
+            match self.launch(assignment, listen, part, self.slot).await {
+                Err(StepError::Engine(error @ EngineError::Parameter { .. }))
+                    if self.withheld.try_others(&digest, Some(&groups), &error) => {}
+                launched => break launched?,
+            }
+        };
         let is_beside_writer = matches!(part, Part::Reads(Some(_)));
         let ready = tokio::select! {
             ready = engine.server.sql.wait_ready(START_TIMEOUT) => ready,

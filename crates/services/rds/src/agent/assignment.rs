@@ -124,7 +124,7 @@ impl Assignment {
     ) -> Result<WantedParameters, StepError> {
         let mut group = self.group.clone();
         if let Some(group) = &mut group {
-            group.settings.retain(|name, _| !names.contains(name));
+            group.withhold(names);
         }
         WantedParameters::of(self.instance(), group.as_ref())
             .map_err(|e| StepError::Configuration(e.to_string()))

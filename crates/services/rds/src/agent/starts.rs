@@ -115,6 +115,7 @@ impl Member {
         start: &Start,
     ) -> Result<(), StepError> {
         let digest = assignment.wanted()?.digest();
+        self.starts.withheld.forget_slots();
         let engine = loop {
             let without = self.starts.withheld.names(&digest);
             match assignment
