@@ -25,12 +25,13 @@ pub(crate) const LOG_FOLDER: &str = "pg_wal";
 /// Timeout for an empty transaction's commit record to be flushed, which happens in the WAL writer's next cycle.
 const FLUSH_MAX: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(20);
-const ENDED: &str = "SELECT pg_current_snapshot()::text";
-/// The same token, and then the replay position of a server in recovery.
-const REPLAYED: &str = "SELECT pg_current_snapshot()::text, CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()::text END";
+/// A token, and then the replay position of a server in recovery. A primary's token also changes with its segment of WAL: a new
+/// standby begins with a new one, and could not archive those before it after a failover.
+const ENDED: &str = "SELECT concat(pg_current_snapshot(), CASE WHEN NOT pg_is_in_recovery() THEN pg_walfile_name(pg_current_wal_insert_lsn()) END), \
+    CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()::text END";
 
 impl RunningPostgres {
-    /// A token that changes whenever a transaction ends.
+    /// A token that changes whenever a transaction ends, or a primary begins a segment of WAL.
     ///
     /// # Errors
     /// [`EngineError::Sql`].
@@ -49,7 +50,7 @@ impl RunningPostgres {
         const FLUSHED: &str = "SELECT pg_current_wal_flush_lsn() >= $1::text::pg_lsn";
         let doing = "mark the log";
         let admin = self.admin().await?;
-        let rows = ask(&admin, doing, REPLAYED, &[]).await?;
+        let rows = ask(&admin, doing, ENDED, &[]).await?;
         if let Some(replayed) = get::<Option<String>>(&rows[0], 1)? {
             return Ok((self.replayed_place(&replayed)?, get(&rows[0], 0)?));
         }

@@ -12,6 +12,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
 use quorate_archive::{Archive, ArchiveError};
@@ -38,17 +39,23 @@ const POLL_EVERY: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_secs(10);
 /// The delay before a new log chain begins after a gap, so that a persistent fault does not create a flood of chains.
 const PAUSE_AFTER_GAP: Duration = Duration::from_secs(1);
+/// How long an engine's end waits for its last log to be archived.
+const LAST_POLL_MAX: Duration = Duration::from_secs(10);
 /// The most log files in one archive folder. Retention deletes whole folders.
 const FOLDER_FILES_MAX: u64 = 512;
 /// The archiving lag at which the unarchived log is given up.
 const BEHIND_BYTES_MAX: u64 = 1 << 30;
 
 /// The archiving of one engine's log. Ends when it is dropped.
-pub(crate) struct Archiving(JoinHandle<()>);
+pub(crate) struct Archiving {
+    task: JoinHandle<()>,
+    /// Cuts the pause between two polls short.
+    hurry: Arc<Notify>,
+}
 
 impl Drop for Archiving {
     fn drop(&mut self) {
-        self.0.abort();
+        self.task.abort();
     }
 }
 
@@ -128,6 +135,24 @@ impl Member {
         Ok(quorate_backup::open_chain(&chains).map(|chain| chain.until))
     }
 
+    /// Waits a while until all commits so far are archived, before a stop or a deletion that keeps the backups.
+    pub(super) async fn archive_rest(&self) -> Result<(), CatalogError> {
+        let archiving = self.engine.as_ref().and_then(|it| it.archiving.as_ref());
+        let Some(archiving) = archiving else {
+            return Ok(());
+        };
+        let (now, began) = (UnixMillis::now(), tokio::time::Instant::now());
+        archiving.hurry.notify_one();
+        while self.archived_until()?.is_some_and(|until| until < now) {
+            if began.elapsed() > LAST_POLL_MAX || archiving.task.is_finished() {
+                tracing::warn!(resource = %self.resource_id, "an engine ends before its last log is archived");
+                break;
+            }
+            tokio::time::sleep(LAST_POLL_MAX / 200).await;
+        }
+        Ok(())
+    }
+
     /// Keeps the primary's log archiver running, if its instance has backups.
     pub(crate) fn keep_archiving(&mut self, assignment: &Assignment) -> Result<(), EngineError> {
         let archive = self
@@ -150,7 +175,7 @@ impl Member {
         if engine
             .archiving
             .as_ref()
-            .is_some_and(|task| !task.0.is_finished())
+            .is_some_and(|it| !it.task.is_finished())
         {
             return Ok(());
         }
@@ -159,6 +184,8 @@ impl Member {
             copy,
         };
         let upgraded = assignment.instance().topology.upgraded;
+        let hurry = Arc::new(Notify::new());
+        let hurried = hurry.clone();
         let task = tokio::spawn(async move {
             loop {
                 let run = resource_id("run");
@@ -173,7 +200,7 @@ impl Member {
                     Err(e) => Err(e),
                 };
                 let ended = match run {
-                    Ok(mut run) => run.go_on().await,
+                    Ok(mut run) => run.go_on(&hurried).await,
                     Err(e) => Err(e),
                 };
                 match ended {
@@ -188,7 +215,7 @@ impl Member {
                 tokio::time::sleep(PAUSE).await;
             }
         });
-        engine.archiving = Some(Archiving(task));
+        engine.archiving = Some(Archiving { task, hurry });
         Ok(())
     }
 }
@@ -242,7 +269,7 @@ impl Run {
         Ok(run)
     }
 
-    async fn go_on(&mut self) -> Result<Infallible, ArchiverError> {
+    async fn go_on(&mut self, hurry: &Notify) -> Result<Infallible, ArchiverError> {
         loop {
             let before = self.offset;
             let polled = self.poll().await;
@@ -256,10 +283,11 @@ impl Run {
             polled?;
             // Archivers of idle instances poll at the same instant, so that their catalog writes share an fsync. Busy ones stay
             // spread out.
-            if self.offset == before {
-                next_tick(POLL_EVERY).await;
-            } else {
-                tokio::time::sleep(POLL_EVERY).await;
+            let is_idle = self.offset == before;
+            tokio::select! {
+                () = next_tick(POLL_EVERY), if is_idle => {}
+                () = tokio::time::sleep(POLL_EVERY), if !is_idle => {}
+                () = hurry.notified() => {}
             }
         }
     }

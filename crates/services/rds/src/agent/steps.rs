@@ -159,6 +159,7 @@ impl Member {
         let mode = if facts.desired == Desired::Running {
             StopMode::Immediate
         } else {
+            self.archive_rest().await?;
             StopMode::Fast
         };
         self.end_engine(mode).await;
@@ -204,6 +205,12 @@ impl Member {
         facts: &MemberFacts,
     ) -> Result<Progress, StepError> {
         self.fresh = None;
+        if self
+            .backup()?
+            .is_some_and(|it| it.record.retained.is_some())
+        {
+            self.archive_rest().await?;
+        }
         self.kill_engine().await;
         if facts.desired != Desired::Deleted {
             self.paths.remove_data(&self.replaced_at_creation())?;
