@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.aws import Rds
+from harness.aws import Rds, error_of
 from harness.blue_green import Instance, once_available, open_region
 from harness.poll import holds, until
 
@@ -257,7 +257,8 @@ def run_to_recovery_targets(source, replica):
     source.rds.wait("rescue", lambda found: found["DBInstanceStatus"] == "available", "available")
     pauses_with(2)
 
-    # The source and its standby have the same group.
+    # The source, its standby and a new replica have the same group.
+    assert "sets recovery_target_xid" in error_of(lambda: source.rds.ask_replica("stalled", source.name))[2]
     reboot(source, source.name, ForceFailover=True)
     assert shop.one("show recovery_target_xid") == ""
     aim_at(source, lsn=after_third, inclusive=0)
@@ -289,3 +290,20 @@ def test_a_promotion_heeds_a_recovery_target_that_the_delay_still_keeps_away(sou
         replica.wait(f"select pg_last_wal_receive_lsn() >= '{end}'", True)
         promote(source, name)
         assert replica.one("select count(*) from journal") == rows
+
+
+@pytest.mark.parametrize("source", [("mariadb", None)], ids=["mariadb"], indirect=True)
+def test_a_delayed_replica_that_differs_is_copied_afresh_only_without_its_delay(source):
+    shop = source.database
+    shop.ask("call mysql.rds_set_configuration('target delay', 0)")
+    shop.ask("create table keyless as select 1 as n")
+    guard = replica_of(source, "guard")
+    guard.ask("call mysql.rds_set_source_delay(2)")
+    shop.ask("alter table keyless add id int auto_increment primary key")
+    source.rds.wait_event("guard", "It is delayed, so it is not copied afresh")
+    wait_replication(source.rds, "guard", "error")
+    holds(lambda: not any("is rebuilt" in event for event in events_of(source, "guard")), 3, "it keeps its data")
+    guard.ask("call mysql.rds_set_source_delay(0)")
+    source.rds.wait_event("guard", "is rebuilt")
+    wait_replication(source.rds, "guard", "replicating")
+    source.rds.ask_delete("guard")

@@ -42,7 +42,7 @@ pub struct Instance {
     /// Whether a user has paused this read replica, by `mysql.rds_stop_replication` or `pg_wal_replay_pause`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_replication_paused: bool,
-    /// Whether this read replica cannot follow its source, and is not copied afresh because it has writes of its own.
+    /// Whether this read replica cannot follow its source, and is not copied afresh because it is delayed or has writes of its own.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_replication_broken: bool,
     /// The seconds that this read replica of MySQL or MariaDB stays behind; none until it has run.
@@ -255,6 +255,22 @@ impl Instance {
             && self.topology.is_serving()
             && !self.topology.in_sync
             && self.order.as_ref().is_none_or(Order::needs_standby)
+    }
+
+    /// Whether a change waits for the engine to take the master password. A session's lock may hold that up for ever, so the user
+    /// can still take a snapshot or reboot.
+    #[must_use]
+    pub fn awaits_password(&self) -> bool {
+        let wanted = self.settings.master_verifier.fingerprint();
+        matches!(
+            self.status,
+            Status::ResettingMasterCredentials | Status::Modifying
+        ) && self.order.is_none()
+            && self.upgrade.is_none()
+            && self
+                .credentials_applied
+                .as_ref()
+                .is_some_and(|it| *it != wanted)
     }
 
     /// Ends a major upgrade without effect. If the engine `was_stopped` for it, its restart shows as a reboot.

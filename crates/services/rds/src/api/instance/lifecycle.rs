@@ -19,7 +19,7 @@ pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
     let failover = context.params.flag("ForceFailover")?;
     change(context, |_, stored| {
         let mut instance = stored.record.clone();
-        if !takes_changes(instance.status) {
+        if !takes_changes(instance.status) && !instance.awaits_password() {
             return Err(RdsError::InvalidInstanceState(String::from(
                 "Instance cannot currently reboot due to an in-progress management operation.",
             )));

@@ -1,6 +1,7 @@
 //! `CreateDBInstanceReadReplica`.
 
 use quorate_control::{Stored, Txn, retry};
+use quorate_postgres::RECOVERY_TARGET;
 
 use crate::api::engines::Engines;
 use crate::api::far::{self, Far};
@@ -13,7 +14,7 @@ use crate::api::{
     Context, RdsError, Reply, Result, identifier, option_group, recorded, subnet_group,
 };
 use crate::decide::upgrade::default_group;
-use crate::model::{Instance, Purpose, Recorded, Settings, id_of_cluster};
+use crate::model::{Instance, ParameterGroup, Purpose, Recorded, Settings, id_of_cluster};
 use crate::offerings::{Program, version_key};
 use crate::regions::{arn_in, for_this_region};
 
@@ -142,6 +143,18 @@ async fn settings(context: &Context<'_>, source: &Instance) -> Result<Settings> 
     if source.cluster.is_some() && params.text("DBParameterGroupName").is_none() {
         // Use the default group: the source cluster's is a cluster parameter group, which an instance cannot use.
         settings.parameter_group = default_group(&settings.engine, &settings.engine_version);
+    }
+    let group = context
+        .read::<ParameterGroup>(&settings.parameter_group)
+        .await?;
+    let mut names = group.iter().flat_map(|it| it.record.settings.keys());
+    let is_target =
+        |name: &&String| RECOVERY_TARGET.contains(&name.as_str()) && !name.ends_with("inclusive");
+    if let Some(name) = names.find(is_target) {
+        return Err(RdsError::InvalidCombination(format!(
+            "The parameter group {} sets {name}, at which the new read replica would stop: reset it, or name another group.",
+            settings.parameter_group
+        )));
     }
     let engines = Engines::read(context).await?;
     let version = &settings.engine_version;

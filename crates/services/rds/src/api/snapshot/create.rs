@@ -26,7 +26,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         let fleet = Fleet::read(context).await?;
         let stored = fleet.find(context, instance)?;
         let (id, snapshot, txn) = intent(context, stored, (NAME, name), &tags).await?;
-        if !stored.record.awaits_standby() {
+        if !stored.record.awaits_standby() && !stored.record.awaits_password() {
             require_available(stored)?;
         }
         let txn = txn.hold(stored);
