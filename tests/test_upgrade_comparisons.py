@@ -89,4 +89,8 @@ def test_a_program_with_a_reserved_word_is_named_before_any_downtime(make_region
         source.modify(**target, AllowMajorVersionUpgrade=True)
         event = until(refusal, 180, "the upgrade is called off", pause=0.5)
         session.execute("call report()")
-    assert sorted(re.findall(r"\w+ shop\.\w+", event)) == ["event shop.sweep", "procedure shop.report", "trigger shop.noted"]
+    assert sorted(re.findall(r"\w+ shop\.\w+", event)) == [
+        "event shop.sweep",
+        "procedure shop.report",
+        "trigger shop.noted",
+    ]

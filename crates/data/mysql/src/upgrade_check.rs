@@ -137,17 +137,17 @@ async fn unparsable_programs(
             identifier(&database),
             identifier(&name)
         );
-        let shown = match reader.ask(DOING, &show).await {
+        let definitions = match reader.ask(DOING, &show).await {
             // It was dropped meanwhile, or its table is locked.
             Err(error) if error.mysql_code().is_some() => {
                 tracing::info!(%error, "a stored program is not checked");
                 continue;
             }
-            shown => shown?,
+            answer => answer?,
         };
         // An event's time zone comes before its text.
         let text_at = if kind == "EVENT" { 3 } else { 2 };
-        for row in shown {
+        for row in definitions {
             let program = Program::new(column(&row, text_at), &column(&row, 1))?;
             if let Some(error) = program.syntax_error(&parser).await?
                 && program.syntax_error(&running.session()).await?.is_none()
