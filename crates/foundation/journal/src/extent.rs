@@ -5,8 +5,8 @@
 //! [oldest needed journal 8] [its witness's keyspace 8] [that one's version 8] [xxh3 of all before 8]
 //! ```
 //! fjall mistakes a missing or truncated journal, and a keyspace without its file `current`, for the leftovers of a crash. It then
-//! opens without their rows. Like `synced`, this file is written after each sync and may be behind. It counts only if both have the
-//! same sequence number, because an older release does not keep it.
+//! opens without their rows. This file is written after each sync, and synced itself only when the number of keyspaces changes. After
+//! a power cut it may be behind, but still holds: journals only grow while a database is open, and no keyspace is ever deleted.
 
 use std::fs::File;
 use std::io;
@@ -40,6 +40,10 @@ impl Extent {
         let file = File::create(folder.join(NAME))?;
         file.sync_all()?;
         Ok(file)
+    }
+
+    fn read(folder: &Path) -> io::Result<Option<Extent>> {
+        Ok(read_if_there(&folder.join(NAME))?.and_then(|bytes| Extent::decode(&bytes)))
     }
 
     pub(crate) fn write(&self, file: &File) -> io::Result<()> {
@@ -85,11 +89,10 @@ impl Extent {
     }
 }
 
-/// Checks that a closed database has lost no journal data or keyspace since the sync that reached sequence number `synced_below`.
-pub(crate) fn check_extent(folder: &Path, synced_below: u64) -> io::Result<()> {
+/// Checks that a closed database has lost no journal data or keyspace since its last recorded sync.
+pub(crate) fn check_extent(folder: &Path) -> io::Result<()> {
     let keyspaces = complete_keyspaces(folder)?;
-    let extent = read_if_there(&folder.join(NAME))?.and_then(|bytes| Extent::decode(&bytes));
-    let Some(extent) = extent.filter(|extent| extent.synced_below == synced_below) else {
+    let Some(extent) = Extent::read(folder)? else {
         return Ok(());
     };
     // The folder must have one keyspace more than recorded: fjall's internal one, which holds the others' names.
@@ -115,8 +118,7 @@ pub(crate) fn check_extent(folder: &Path, synced_below: u64) -> io::Result<()> {
 
 /// Checks that the journal of an open database is as long as at its last sync.
 pub(crate) fn check_length(folder: &Path) -> io::Result<()> {
-    let extent = read_if_there(&folder.join(NAME))?.and_then(|bytes| Extent::decode(&bytes));
-    let Some(extent) = extent else {
+    let Some(extent) = Extent::read(folder)? else {
         return Ok(());
     };
     let path = journal(folder, extent.journal);
@@ -147,12 +149,20 @@ fn complete_keyspaces(folder: &Path) -> io::Result<u64> {
     let mut count = 0;
     for entry in std::fs::read_dir(folder.join("keyspaces"))? {
         let keyspace = entry?.path();
-        if keyspace.is_dir() && keyspace.join(CURRENT).try_exists()? {
+        // fjall would remove a keyspace without that list as unfinished. One that has tables was finished.
+        if keyspace.is_dir() && (keyspace.join(CURRENT).try_exists()? || has_tables(&keyspace)?) {
             check_manifest(&keyspace)?;
             count += 1;
         }
     }
     Ok(count)
+}
+
+fn has_tables(keyspace: &Path) -> io::Result<bool> {
+    match std::fs::read_dir(keyspace.join("tables")) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        tables => Ok(tables?.next().is_some()),
+    }
 }
 
 fn read_if_there(path: &Path) -> io::Result<Option<Vec<u8>>> {

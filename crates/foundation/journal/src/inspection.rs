@@ -71,11 +71,9 @@ pub(crate) fn inspect(folder: &Path) -> fjall::Result<()> {
     if journals.is_empty() {
         return Err(damaged(format!("{} has lost its journals", folder.display())).into());
     }
-    let synced = synced_below(folder)?;
-    if let Some(synced) = synced {
-        check_extent(folder, synced)?;
-    }
+    check_extent(folder)?;
     Extent::reset(folder)?;
+    let synced = synced_below(folder)?;
     let mut last = None;
     for (index, number) in journals.iter().enumerate() {
         let path = journal(folder, *number);

@@ -32,6 +32,8 @@ struct State {
     open: BTreeMap<u64, File>,
     mark: SyncMark,
     extent: File,
+    /// The number of keyspaces that `extent` has durably.
+    durable_keyspaces: Option<u64>,
     witnesses: Witnesses,
     has_failed: bool,
 }
@@ -49,14 +51,15 @@ impl Syncs {
         // sequence numbers on SSTables, and forgets those at a restart.
         mark.write(next)?;
         mark.sync()?;
-        let state = State {
+        let mut state = State {
             open,
             mark,
             extent: Extent::reset(folder)?,
+            durable_keyspaces: None,
             witnesses: Witnesses::default(),
             has_failed: false,
         };
-        state.sync_journals(db, next)?.write(&state.extent)?;
+        state.record(&state.sync_journals(db, next)?)?;
         Ok(Syncs {
             folder: folder.to_owned(),
             state: Mutex::new(state),
@@ -98,8 +101,17 @@ impl State {
             let newest = *newest;
             self.open.retain(|number, _| *number == newest);
         }
-        extent.write(&self.extent)?;
+        self.record(&extent)?;
         Ok(self.mark.write(written)?)
+    }
+
+    fn record(&mut self, extent: &Extent) -> io::Result<()> {
+        extent.write(&self.extent)?;
+        if self.durable_keyspaces != Some(extent.keyspaces) {
+            self.extent.sync_data()?;
+            self.durable_keyspaces = Some(extent.keyspaces);
+        }
+        Ok(())
     }
 
     /// Fsyncs the open journals. Returns the journal length and keyspace count from just before, which are therefore durable.

@@ -87,20 +87,53 @@ fn a_damaged_file_never_gives_wrong_rows() {
     let seeds = std::env::var("SEEDS").map_or(12, |seeds| seeds.parse().unwrap());
     let folder = tempfile::tempdir().unwrap();
     let whole = folder.path().join("whole");
-    let harmed = folder.path().join("harmed");
-    let right = write(&whole);
-    for file in files(&whole) {
-        let name = file.strip_prefix(&whole).unwrap();
+    harm_each_file(&whole, &write(&whole), seeds);
+}
+
+/// Neither file is synced with the journal, so a power cut leaves them from different times.
+#[test]
+fn damage_is_found_although_a_record_of_the_syncs_is_behind() {
+    for record in ["synced", "extent"] {
+        let folder = tempfile::tempdir().unwrap();
+        let whole = folder.path().join("whole");
+        let right = write(&whole);
+        let db = open(&whole).unwrap();
+        let earlier = std::fs::read(whole.join(record)).unwrap();
+        let keyspace = db.keyspace("rows", KeyspaceCreateOptions::default);
+        keyspace.unwrap().remove("no row").unwrap();
+        db.sync().unwrap();
+        drop(db);
+        std::fs::write(whole.join(record), earlier).unwrap();
+        harm_each_file(&whole, &right, 4);
+    }
+}
+
+#[test]
+fn a_keyspace_with_tables_is_not_taken_for_unfinished_without_any_record() {
+    for keyspace in ["keyspaces/0", "keyspaces/1"] {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        write(folder);
+        for lost in ["synced", "extent", &format!("{keyspace}/current")] {
+            std::fs::remove_file(folder.join(lost)).unwrap();
+        }
+        let before = files(&folder.join("keyspaces"));
+        assert!(open(folder).is_err() && damage_in(folder).is_some());
+        assert_eq!(files(&folder.join("keyspaces")), before);
+    }
+}
+
+fn harm_each_file(whole: &Path, right: &Rows, seeds: u64) {
+    let harmed = whole.with_file_name("harmed");
+    for file in files(whole) {
+        let name = file.strip_prefix(whole).unwrap();
         for seed in 0..seeds {
-            let copied = Command::new("cp")
-                .arg("-r")
-                .args([&whole, &harmed])
-                .status();
+            let copied = Command::new("cp").arg("-r").args([whole, &harmed]).status();
             assert!(copied.unwrap().success());
             harm(&harmed.join(name), seed);
             let case = format!("{}, seed {seed}", name.display());
             match open(&harmed).map(|db| (rows(&db), db)) {
-                Ok((Ok(found), _)) => assert!(found == right, "{case}: wrong rows"),
+                Ok((Ok(found), _)) => assert!(found == *right, "{case}: wrong rows"),
                 Ok((Err(_), _db)) => assert!(scrub(&harmed).unwrap().is_some(), "{case}"),
                 Err(error) => assert!(damage_in(&harmed).is_some(), "{case}: {error}"),
             }
