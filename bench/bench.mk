@@ -67,7 +67,7 @@ bench-testing: install $(VENV)/ready ## The start, a table, an instance and a re
 	cargo build --profile dist --package quorate
 	$(PYTHON) bench/testing.py $(TARGET)/dist/quorate
 
-flame: install $(VENV)/ready ## A flame graph of one DynamoDB operation, into docs (BENCH_ARGS="--op put").
+flame: install $(VENV)/ready ## A flame graph of one DynamoDB operation, into target (BENCH_ARGS="--op put").
 	cargo build --profile dist --package quorate --bin quorate --example dynamodb_load
 	$(PYTHON) bench/flame.py --quorate $(TARGET)/dist/quorate \
 		--load $(TARGET)/dist/examples/dynamodb_load $(BENCH_ARGS)

@@ -1,4 +1,4 @@
-"""The disaster figures of docs/internals/measurements.md. Needs disk in /var/tmp for five times the data.
+"""The disaster figures of docs/reference/benchmarks.md. Needs disk in /var/tmp for five times the data.
 
 QUORATE_BIN=target/dist/quorate PYTHONPATH=tests python bench/disasters.py [--gb 5] [--only restore|lag]
 """

@@ -1,7 +1,7 @@
 """Where the time of one operation goes: a flame graph of the gateway and the nodes under load.
 
     python bench/flame.py --quorate target/dist/quorate --load target/dist/examples/dynamodb_load
-        [--op get-strong] [--connections 16] [--out docs]
+        [--op get-strong] [--connections 16] [--out target]
 
 Needs perf (Debian's linux-perf), the right to use it, and inferno (`cargo install inferno`) on PATH.
 """
@@ -52,7 +52,7 @@ def parse_arguments():
     parser.add_argument("--load", type=Path, required=True, help="the load generator, built for release")
     parser.add_argument("--op", default="get-strong")
     parser.add_argument("--connections", type=int, default=16)
-    parser.add_argument("--out", type=Path, default=Path("docs"), help="the folder that the picture goes to")
+    parser.add_argument("--out", type=Path, default=Path("target"), help="the folder that the picture goes to")
     args = parser.parse_args()
     args.quorate, args.load = args.quorate.resolve(), args.load.resolve()
     # The load begins before the recording and outlasts it.

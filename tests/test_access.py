@@ -54,7 +54,7 @@ ELSEWHERE = {"GetCallerIdentity", "GetSessionToken", "AssumeRole", "GetRecords"}
 
 
 @pytest.mark.parametrize("title", [title for title, names in OFFERED.items() if set(names) - ELSEWHERE])
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_every_operation_has_a_rule(region, title):
     api = User(region).api(CLIENTS.get(title, title.lower().replace(" ", "")), parameter_validation=False)
     unjudged = {}
@@ -67,7 +67,7 @@ def test_every_operation_has_a_rule(region, title):
     assert not unjudged, json.dumps(unjudged, indent=1)
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_an_operation_without_a_rule_is_refused(region):
     assert "has no rule" in denied(User(region, allow("*")).api("rds").describe_reserved_db_instances)
 
@@ -188,7 +188,7 @@ def test_the_way_of_a_call_decides(region):
         denied(listing)
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_the_data_api_needs_the_right_to_its_secret(region):
     secrets = client(region, "secretsmanager")
     own, other = (secrets.create_secret(Name=name, SecretString="s")["ARN"] for name in ("app", "master"))
@@ -206,7 +206,7 @@ def test_the_data_api_needs_the_right_to_its_secret(region):
     assert error_of(run, resourceArn=shop, secretArn=own, sql="select 1")[0] == "HttpEndpointNotEnabledException"
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_an_experiment_does_nothing_that_its_caller_may_not(region):
     def template(**chosen):
         reboot = {"actionId": "aws:rds:reboot-db-instances", "targets": {"DBInstances": "it"}}
@@ -247,7 +247,7 @@ def test_alarms_and_namespaces_are_judged(region):
     api.delete_alarms(AlarmNames=["own"])
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_the_console_has_the_rights_of_its_key(region):
     def call(name, question):
         status, _, body = ask(region, f"/console/api/{name}", question, x_quorate_session=token)

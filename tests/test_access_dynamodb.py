@@ -69,7 +69,7 @@ def test_a_read_only_key_for_one_service_does_no_more(region):
     denied(made("rds").describe_db_instances)
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_leading_keys_hold_on_every_way(region, admin):
     own = {"ForAllValues:StringEquals": {"dynamodb:LeadingKeys": ["${aws:username}"]}}
     user = User(

@@ -55,7 +55,7 @@ def test_changes_and_refusals_are_recorded_and_reads_are_not(region):
     assert lookup(EndTime="2020-01-01")["Events"] == []
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_no_record_holds_a_secret(region, rds):
     user = User(region, allow("secretsmanager:* elasticache:*"))
     user.api("secretsmanager").create_secret(Name="app", SecretString=MARKER)
@@ -79,7 +79,7 @@ def test_a_clients_text_does_not_steer_the_terminal(region):
     assert "db:a\\u{1b}" in region.run("audit").stdout
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_records_and_users_outlive_a_zone_and_the_gateway(region):
     before = User(region, allow("dynamodb:ListTables"))
     region.zone("kill", "us-east-1a")

@@ -82,7 +82,7 @@ def of_neighbour(region):
     }
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_a_plain_program_in_an_engines_place_reaches_only_its_own(region, host, tmp_path):
     pid, plan = of_neighbour(region)
     if host == "root":

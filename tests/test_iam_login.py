@@ -60,7 +60,7 @@ def test_a_token_lets_its_user_in(region, rds, shop):
     kept_nowhere(region, token)
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_a_limited_key_logs_in_only_as_the_user_that_its_policy_names(region, rds, shop):
     users = arn("rds-db", f"dbuser:{rds.describe('shop')['DbiResourceId']}")
     other, own = (User(region, allow("rds-db:connect", f"{users}/{name}")) for name in ("kim", "jane"))

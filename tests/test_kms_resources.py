@@ -38,7 +38,7 @@ def snapshot_of(rds, name):
     return taken["DBSnapshotArn"]
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_a_table_its_stream_and_its_backups_follow_their_key(region, kms):
     api, streams, key = client(region, "dynamodb"), client(region, "dynamodbstreams"), new_key(kms, "alias/table")
     stream = {"StreamEnabled": True, "StreamViewType": "NEW_IMAGE"}

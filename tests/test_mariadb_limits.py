@@ -55,7 +55,7 @@ def write_all_privileges(database, name):
     database.ask("flush privileges")
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it", only="newest")
+@pytest.mark.always("docs/design/security.md names it", only="newest")
 def test_privileges_written_to_the_grant_tables_have_no_effect(database, file):
     database.ask(f"create user written identified by '{PASSWORD}'")
     write_all_privileges(database, "written")

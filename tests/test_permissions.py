@@ -1,4 +1,4 @@
-"""A Deny holds on every route: the seeded check of docs/internals/permissions.md, its generator and its checker."""
+"""A Deny holds on every route: the seeded check of docs/design/generated-checks.md, its generator and its checker."""
 
 from dataclasses import replace
 from random import Random

@@ -33,7 +33,7 @@ def opens(database, certificate):
 
 
 @pytest.mark.parametrize("engine", ["postgres", "mariadb", "mysql"])
-@pytest.mark.always("docs/internals/security-tests.md names it", only="postgres")
+@pytest.mark.always("docs/design/security.md names it", only="postgres")
 def test_a_certificate_opens_only_its_own_replication(region, rds, engine, tmp_path):
     version = {"EngineVersion": roots.add_mysql(region, rds)} if engine == "mysql" else {}
     made = rds.create(engine, Engine=engine, **version), rds.replica(f"{engine}-copy", engine)

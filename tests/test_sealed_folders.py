@@ -54,7 +54,7 @@ def markers_on(disk):
     return found
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_the_disk_holds_no_plain_text_and_opens_again(on_disk):
     region, disk = on_disk("encrypt", require_sealed_storage=True)
     rds, caches, clusters = Rds(region), Caches(region), Clusters(region)
@@ -89,7 +89,7 @@ def test_the_disk_holds_no_plain_text_and_opens_again(on_disk):
     until(lambda: connect(sealed).get("key") == SECRET, 30, "the cache has its data", quiet=(redis.RedisError,))
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_a_host_that_cannot_seal_says_so_or_refuses(on_disk):
     region, _ = on_disk("^encrypt")
     rds, caches, clusters = Rds(region), Caches(region), Clusters(region)

@@ -120,7 +120,7 @@ def marked(make_region):
     region.stop()
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_no_file_shows_a_marker_but_those_of_instances_and_caches(marked):
     assert Clusters(marked).database("books", reader=True).ask("select mark from marks") == [(MARKER,)]
     markers = MARKER[700:732], WORD.encode(), marked.env()["AWS_SECRET_ACCESS_KEY"].encode()
@@ -154,7 +154,7 @@ def root_key_level(region):
     return next(finding["level"] for finding in findings if finding["check"] == "root key")
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_a_root_key_is_added_and_changed_and_a_wrong_one_changes_nothing(make_region):
     region = make_region()
     first, second = new_key(region, "first"), new_key(region, "second")

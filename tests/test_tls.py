@@ -67,7 +67,7 @@ def finding(report, check):
     return next(found for found in json.loads(report) if found["check"] == check)
 
 
-@pytest.mark.always("docs/internals/security-tests.md names it")
+@pytest.mark.always("docs/design/security.md names it")
 def test_api_and_console_speak_tls_with_the_regions_authority(region):
     url, tables = in_shell(region, 'echo "$AWS_ENDPOINT_URL"; aws dynamodb list-tables').split("\n", 1)
     assert url == f"https://localhost:{region.api_port}" and json.loads(tables) == {"TableNames": []}

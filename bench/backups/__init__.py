@@ -1,1 +1,1 @@
-"""The backup figures of docs/internals/measurements.md: Quorate beside pgBackRest and mariadb-backup."""
+"""The backup figures of docs/reference/benchmarks.md: Quorate beside pgBackRest and mariadb-backup."""

@@ -1,4 +1,4 @@
-"""The backup figures of docs/internals/measurements.md: an instance beside a plain server with its usual tool.
+"""The backup figures of docs/reference/benchmarks.md: an instance beside a plain server with its usual tool.
 
     PYTHONPATH=tests:bench python -m backups --quorate target/dist/quorate [--engines postgres,mariadb,mysql] [--gb 5]
 

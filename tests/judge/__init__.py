@@ -1,1 +1,1 @@
-"""Plays generated or foreign SQL on a database and compares its copies: see docs/internals/comparing-copies.md."""
+"""Plays generated or foreign SQL on a database and compares its copies: see docs/design/generated-checks.md."""

@@ -1,1 +1,1 @@
-"""Random lives: one resource goes through many changes, and is checked after each (`docs/internals/lives.md`)."""
+"""Random lives: one resource goes through many changes, and is checked after each (`docs/design/generated-checks.md`)."""

@@ -1,1 +1,1 @@
-"""Plays generated calls as a user with one Deny, and checks that it holds: see docs/internals/permissions.md."""
+"""Plays generated calls as a user with one Deny, and checks that it holds: see docs/design/generated-checks.md."""

@@ -1,4 +1,4 @@
-//! Each service's `model.rs`, from botocore's model and the `model.toml` beside it (`docs/design/service-frame.md`).
+//! Each service's `model.rs`, from botocore's model and the `model.toml` beside it (`docs/design/services.md`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

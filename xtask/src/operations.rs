@@ -14,6 +14,7 @@ const HEAD: &str = "# API operations
 
 What each API offers. All else is refused. `cargo xtask operations` writes this page.
 `CreateGlobalTable` only answers that [its version of global tables](global-tables.md) is not offered.
+`StartActivityStream` and `StopActivityStream` [only record the setting](compatibility.md#settings-without-effect).
 ";
 
 /// Each service, with the source files whose `match` patterns name its operations.

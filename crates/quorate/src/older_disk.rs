@@ -1,5 +1,5 @@
 //! Connects a node's detection of disk rollbacks (its disk stamp) to the services whose copies depend on it
-//! (`docs/design/older-copies.md`).
+//! (`docs/design/damage.md`).
 
 use std::path::Path;
 use std::time::Duration;

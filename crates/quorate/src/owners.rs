@@ -1,4 +1,4 @@
-//! Asks the service and the region that own a resource for its tags, its policy and its key (`docs/design/owners.md`).
+//! Asks the service and the region that own a resource for its tags, its policy and its key (`docs/design/security.md`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};

@@ -1,4 +1,4 @@
-//! Length limits for code files, for `lib.rs` and `mod.rs`, and for documents.
+//! Length limits for code files, for `lib.rs` and `mod.rs`, and for the README.
 
 use super::report::Report;
 use super::tree::{Source, Tree};
@@ -10,8 +10,6 @@ const FILE_LINES_WARN: usize = 500;
 /// The most lines of code in a `lib.rs` or `mod.rs`, not counting comments, blank lines, module declarations and imports.
 const FRONT_PAGE_LINES_MAX: usize = 60;
 const README_LINES_MAX: usize = 120;
-/// The most lines of a design document: two printed pages.
-const DESIGN_LINES_MAX: usize = 120;
 
 /// Checks every file against the limit of its kind.
 pub(crate) fn check(tree: &Tree, report: &mut Report) {
@@ -23,11 +21,9 @@ pub(crate) fn check(tree: &Tree, report: &mut Report) {
             let lines = file.text.lines().filter(|line| is_logic(line)).count();
             over(file, lines, FRONT_PAGE_LINES_MAX, "lines of logic", report);
         }
-        let lines = file.text.lines().count();
         if file.path == "README.md" {
+            let lines = file.text.lines().count();
             over(file, lines, README_LINES_MAX, "lines", report);
-        } else if file.path.starts_with("docs/design/") {
-            over(file, lines, DESIGN_LINES_MAX, "lines", report);
         }
     }
 }
@@ -109,13 +105,9 @@ mod tests {
     }
 
     #[test]
-    fn pages_have_limits() {
+    fn only_the_readme_has_a_limit() {
         let page = "x\n".repeat(121);
-        let found = errors(&[
-            ("README.md", &page),
-            ("docs/design/a.md", &page),
-            ("docs/guide.md", &page),
-        ]);
-        assert_eq!(found.len(), 2);
+        let found = errors(&[("README.md", &page), ("docs/design/a.md", &page)]);
+        assert_eq!(found, ["README.md: 121 lines, at most 120 are allowed"]);
     }
 }

@@ -7,7 +7,7 @@
 //!
 //! Owns one port with and without TLS, logins that the engine cannot check, replies that wait for replicas, Memcached's
 //! auto discovery, and the commands and the ECPU limit of a serverless cache.
-//! Must not know the catalog, or who should lead. The design is in `docs/design/elasticache-front.md`.
+//! Must not know the catalog, or who should lead. The design is in `docs/design/elasticache.md`.
 
 mod connection;
 mod front;

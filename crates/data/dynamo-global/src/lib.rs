@@ -1,4 +1,4 @@
-//! The replication protocol between the regions of a global table (`docs/design/dynamodb-global.md`).
+//! The replication protocol between the regions of a global table (`docs/design/global-tables.md`).
 //!
 //! Owns who is a member, how writes travel, when tombstones may be purged, and how two regions agree on a write in strong mode.
 //! Must not know of Raft, the catalog or the network: a node and the simulator each bring those, as [`Leader`], [`Table`] and

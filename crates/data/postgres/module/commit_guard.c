@@ -18,7 +18,7 @@
  * - This module must be the first that is preloaded: the callbacks of those loaded later run before
  *   it, so that what they do before a commit can still be cancelled.
  *
- * The module also has what carries logical slots through a failover (docs/design/rds-logical-slots.md), and comes after those
+ * The module also has what carries logical slots through a failover (docs/design/multi-az.md), and comes after those
  * files. What is used of the server's headers is the same from 15 to 18 (xact.h, miscadmin.h).
  */
 #include <ctype.h>

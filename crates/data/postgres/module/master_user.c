@@ -1,5 +1,5 @@
 /*
- * Statements that RDS lets its master user run, and PostgreSQL only a superuser: docs/design/rds-master-user.md.
+ * Statements that RDS lets its master user run, and PostgreSQL only a superuser: docs/design/engines.md.
  *
  * One of them runs as the administrator, from the moment when it was looked at until its end. What it made is then the
  * user's, but for extensions: these stay the administrator's, as some take the rights of their owner, and every member of

@@ -1,5 +1,5 @@
 /*
- * Statements about roles: docs/design/rds-master-user.md.
+ * Statements about roles: docs/design/engines.md.
  *
  * A manager is a member of rds_superuser with CREATEROLE. It looks after all ordinary roles, whoever created them. PostgreSQL
  * allowed that before version 16, and RDS's guides and tools rely on it. Where the server would refuse, the statement runs as

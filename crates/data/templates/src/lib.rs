@@ -1,4 +1,4 @@
-//! CloudFormation's templates: parsing, evaluation, resource types, and the plan of a change (`docs/design/stacks.md`).
+//! CloudFormation's templates: parsing, evaluation, resource types, and the plan of a change (`docs/design/services.md`).
 //!
 //! Pure. Must not know HTTP, the catalog or a clock.
 

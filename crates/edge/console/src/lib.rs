@@ -1,4 +1,4 @@
-//! A region in the browser: pages, sessions, and a stream of what changes (`docs/design/console.md`).
+//! A region in the browser: pages, sessions, and a stream of what changes (`docs/design/services.md`).
 //!
 //! Owns authorization of views and actions. Must not know how anything is decided: a [`Site`] supplies the views and injects the
 //! faults, and resources change through the AWS services.

@@ -1,5 +1,5 @@
 //! Compares the catalog's backups with the archive, so that the API offers only what can be restored
-//! (`docs/design/older-copies.md`).
+//! (`docs/design/damage.md`).
 //!
 //! A backup that lacks objects is hidden, and reinstated if they return. Only a "not found" answer counts: an archive that is
 //! unreachable or refuses access changes nothing.

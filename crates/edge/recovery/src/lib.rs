@@ -1,4 +1,4 @@
-//! Disaster recovery: from the archive, and from one zone (`docs/design/disasters.md`).
+//! Disaster recovery: from the archive, and from one zone (`docs/design/archive.md`).
 //!
 //! Owns the catalog's copies in the archive, their key, and the order of a recovery's steps. Must not know what a service's record
 //! means: each service has a hook.

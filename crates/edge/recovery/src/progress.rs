@@ -1,4 +1,4 @@
-//! Keeps two voters that are both behind from forming a quorum without the third (`docs/design/older-copies.md`).
+//! Keeps two voters that are both behind from forming a quorum without the third (`docs/design/damage.md`).
 //!
 //! A node notes the number of the newest copy of the catalog that it knows of. If the archive has a much later one at its start, the
 //! node was away or its disk went back. The others have then gone on without it, and may have writes that it lacks.

@@ -1,4 +1,4 @@
-//! Metrics as a process records them (`docs/design/metrics.md`).
+//! Metrics as a process records them (`docs/design/services.md`).
 //!
 //! Owns their names, their summaries, and how two copies merge. Must not know who measures, or where the history is kept.
 

@@ -1,4 +1,4 @@
-//! Support for AWS FIS beyond the APIs: lasting faults, and observations of a region's internal state (`docs/design/fis.md`).
+//! Support for AWS FIS beyond the APIs: lasting faults, and observations of a region's internal state (`docs/design/services.md`).
 
 mod cuts;
 mod outage;

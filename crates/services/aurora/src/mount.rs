@@ -72,7 +72,7 @@ pub enum MountOrder {
 }
 
 /// A command that switches a reader's mount to a newer snapshot (view) of the volume, or advances its promotion
-/// (`docs/design/aurora-readers.md`).
+/// (`docs/design/aurora-clusters.md`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MountStep {

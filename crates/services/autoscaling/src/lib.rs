@@ -1,4 +1,4 @@
-//! Application Auto Scaling for tables, Aurora's readers, and caches (`docs/design/capacity.md`).
+//! Application Auto Scaling for tables, Aurora's readers, and caches (`docs/design/services.md`).
 //!
 //! Owns scalable targets with their policies, schedules and activities. Must not know other services' records: it calls their APIs.
 

@@ -1,4 +1,4 @@
-//! CloudFormation: stacks, change sets, and the job that carries them out (`docs/design/stacks.md`).
+//! CloudFormation: stacks, change sets, and the job that carries them out (`docs/design/services.md`).
 //!
 //! Must not know other services' records: it calls their APIs.
 

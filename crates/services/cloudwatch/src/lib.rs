@@ -1,4 +1,4 @@
-//! CloudWatch: the history of metrics, queries on it, and alarms (`docs/design/metrics.md`).
+//! CloudWatch: the history of metrics, queries on it, and alarms (`docs/design/services.md`).
 //!
 //! Owns the voters' files of metrics, and alarms with their states. Must not know who measures.
 

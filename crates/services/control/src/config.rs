@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// The timing of nodes' leases. `docs/internals/leases.md` says how the defaults were chosen.
+/// The timing of nodes' leases. `docs/design/region.md` says how the defaults were chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LeaseConfig {

@@ -1,4 +1,4 @@
-//! The hook by which a service takes part in disaster recovery (`docs/design/disasters.md`).
+//! The hook by which a service takes part in disaster recovery (`docs/design/archive.md`).
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! Delivery of tables' changes, events and logs to external services, and the API of Lambda event source mappings
-//! (`docs/design/delivery.md`).
+//! (`docs/design/services.md`).
 //!
 //! Must not know how a table keeps its changes: it reads DynamoDB Streams.
 

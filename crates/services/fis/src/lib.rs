@@ -1,4 +1,4 @@
-//! AWS FIS: experiments that break databases (`docs/design/fis.md`).
+//! AWS FIS: experiments that break databases (`docs/design/services.md`).
 //!
 //! Owns templates, experiments and their verdicts. Must not know other services' records: it calls their APIs,
 //! and asks a [`World`] for what no API offers.

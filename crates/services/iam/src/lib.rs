@@ -1,6 +1,6 @@
 //! Keys and their permissions: IAM's entities and API, STS's sessions, and the gate that authorizes and records calls.
 //!
-//! Must not know any other service's resources: each service names what its calls need (`docs/design/access.md`).
+//! Must not know any other service's resources: each service names what its calls need (`docs/design/security.md`).
 
 mod account;
 mod api;

@@ -1,4 +1,4 @@
-//! Performance Insights: samples of sessions, their history, and the `pi` API (`docs/design/insights.md`).
+//! Performance Insights: samples of sessions, their history, and the `pi` API (`docs/design/services.md`).
 //!
 //! Invariant: a statement loses its literals on the node that reads it. Must not know how an engine is run.
 

@@ -1,5 +1,5 @@
 //! Lock records mark KMS keys that are not enabled. They are the only fact that other services learn of a key
-//! (`docs/design/kms.md`).
+//! (`docs/design/security.md`).
 //!
 //! Invariant: a key has a lock exactly while it is not enabled. The lock outlives a deleted key, which would otherwise look like a
 //! key that Quorate never had. Such foreign keys lock nothing.

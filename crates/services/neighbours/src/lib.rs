@@ -1,4 +1,4 @@
-//! Carries catalog records, archive objects and TCP connections between linked regions (`docs/design/rds-across-regions.md`).
+//! Carries catalog records, archive objects and TCP connections between linked regions (`docs/design/replicas.md`).
 //!
 //! All three travel as RPCs, so that a broken or slow link affects them all. This crate must not know what they mean.
 

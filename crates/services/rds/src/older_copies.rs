@@ -1,4 +1,4 @@
-//! Changes an instance's record because one of its copies went back in time, or is to lead as it is (`docs/design/older-copies.md`).
+//! Changes an instance's record because one of its copies went back in time, or is to lead as it is (`docs/design/damage.md`).
 
 use quorate_backup::end_chain;
 use quorate_base::{NodeId, UnixMillis};

@@ -1,4 +1,4 @@
-//! The replication state of a global table's partition (`docs/design/dynamodb-global.md`).
+//! The replication state of a global table's partition (`docs/design/global-tables.md`).
 //!
 //! Invariants
 //! - A write gets its timestamp, and its entry in the replication queue, in the batch that writes its item.

@@ -1,4 +1,4 @@
-//! Replication from a server outside Quorate, for migrations (`docs/design/external-sources.md`).
+//! Replication from a server outside Quorate, for migrations (`docs/design/replicas.md`).
 //!
 //! The node reads the source's binary log and has its own server run it, as a client would.
 //!

@@ -1,4 +1,4 @@
-//! Carries logical replication slots through a failover (docs/design/rds-logical-slots.md).
+//! Carries logical replication slots through a failover (docs/design/multi-az.md).
 //!
 //! The primary records its slots in a table, so the record reaches the standby in the order of the log. The standby keeps the
 //! log that the recorded slots need, and creates them when it is promoted. Knows nothing of instances or epochs.

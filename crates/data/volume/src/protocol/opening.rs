@@ -8,7 +8,7 @@
 //! The driver sends the requests that `wanted` returns, and retries each until it is answered.
 //!
 //! A write quorum meets every acknowledged write in two segments, which may share a disk that was rolled back. So the log
-//! truncation waits for all segments unless a read quorum is verified (`docs/design/older-copies.md`).
+//! truncation waits for all segments unless a read quorum is verified (`docs/design/damage.md`).
 
 use std::collections::{BTreeMap, BTreeSet};
 

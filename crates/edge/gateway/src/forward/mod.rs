@@ -1,4 +1,4 @@
-//! Calls to the rest of AWS, passed on to other endpoints (`docs/design/forwarding.md`).
+//! Calls to the rest of AWS, passed on to other endpoints (`docs/design/services.md`).
 //!
 //! Invariants
 //! - Only the configuration chooses where a call goes. No redirect is followed.

@@ -1,4 +1,4 @@
-//! Tests of reading a released version's catalog backup, and of choosing the backup to restore (`docs/design/disasters.md`).
+//! Tests of reading a released version's catalog backup, and of choosing the backup to restore (`docs/design/archive.md`).
 
 use tempfile::TempDir;
 

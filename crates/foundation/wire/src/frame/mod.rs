@@ -1,5 +1,5 @@
 //! The shared framework of the smaller AWS services: typed requests, dispatch, paging, tags and errors
-//! (`docs/design/service-frame.md`).
+//! (`docs/design/services.md`).
 //!
 //! Must not know any resource.
 

@@ -1,5 +1,5 @@
 //! Moves a MySQL reader to a newer snapshot (view) of the volume by starting a second engine, without dropping sessions
-//! (`docs/design/aurora-successors.md`).
+//! (`docs/design/aurora-clusters.md`).
 //!
 //! Invariant: a failure of a reader's second engine, whether it is starting or draining, never affects the serving engine.
 

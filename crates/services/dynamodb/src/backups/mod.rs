@@ -1,4 +1,4 @@
-//! Backups of tables, restores, exports, imports and bulk loads (seeds) of new GSIs (`docs/design/dynamodb-backups.md`).
+//! Backups of tables, restores, exports, imports and bulk loads (seeds) of new GSIs (`docs/design/dynamodb.md`).
 //!
 //! These jobs run on the catalog's leader. Each job can be begun anew at any step, also beside one that still runs on an earlier
 //! leader. Must not know what a request looked like.

@@ -1,4 +1,4 @@
-//! Stops instances and clusters whose KMS key is not enabled, and starts them when it is back (`docs/design/kms.md`).
+//! Stops instances and clusters whose KMS key is not enabled, and starts them when it is back (`docs/design/security.md`).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Instances whose primary has lost commits, and has no standby to take over (`docs/design/older-copies.md`).
+//! Instances whose primary has lost commits, and has no standby to take over (`docs/design/damage.md`).
 
 use quorate_control::{Plan, Stored};
 

@@ -1,4 +1,4 @@
-//! Tells a hung engine from a busy one (`docs/design/host-health.md`).
+//! Tells a hung engine from a busy one (`docs/design/region.md`).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Global clusters: their records, the copies of those in other regions, and the decisions (`docs/design/global-database.md`).
+//! Global clusters: their records, the copies of those in other regions, and the decisions (`docs/design/replicas.md`).
 //!
 //! Invariants
 //! - Between two failovers, only the primary's (home) region changes the record, and only its cluster takes writes.

@@ -1,4 +1,4 @@
-//! How a topology changes when a copy has lost commits (`docs/design/older-copies.md`). Pure.
+//! How a topology changes when a copy has lost commits (`docs/design/damage.md`). Pure.
 //!
 //! Invariant: a copy that may have lost acknowledged commits (is behind) is not in sync, and leads only after a user has accepted
 //! the loss.

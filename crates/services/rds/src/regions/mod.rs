@@ -1,4 +1,4 @@
-//! Read replicas, snapshot copies and replicated backups from other regions (`docs/design/rds-across-regions.md`).
+//! Read replicas, snapshot copies and replicated backups from other regions (`docs/design/replicas.md`).
 //!
 //! The destination region pulls the data; the source's region only answers. Must not know the API's requests.
 

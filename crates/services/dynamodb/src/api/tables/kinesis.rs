@@ -1,4 +1,4 @@
-//! A table's Kinesis destination. The gateway's delivery sends its records (`docs/design/delivery.md`).
+//! A table's Kinesis destination. The gateway's delivery sends its records (`docs/design/services.md`).
 
 use quorate_base::{Arn, UnixMillis};
 use quorate_control::{CatalogError, Txn, View, retry};

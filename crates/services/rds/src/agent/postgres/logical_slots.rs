@@ -1,4 +1,4 @@
-//! The agent's part in carrying logical replication slots through a failover (docs/design/rds-logical-slots.md).
+//! The agent's part in carrying logical replication slots through a failover (docs/design/multi-az.md).
 //!
 //! A failure here is logged, and does not abort the supervision pass. The recorded slots stay valid, and the rest of the pass keeps
 //! commits going.

@@ -1,4 +1,4 @@
-//! Aurora Serverless v2: capacity, its bounds, and pauses (`docs/design/capacity.md`).
+//! Aurora Serverless v2: capacity, its bounds, and pauses (`docs/design/aurora-clusters.md`).
 
 use serde::{Deserialize, Serialize};
 
