@@ -264,7 +264,9 @@ class SqlLife(Life):
     @move(2)
     def change_rights(self, dice):
         """Also of the master user, whose rights the service once gave."""
-        postgres = [f"alter role {MASTER} set work_mem = {dice.randrange(100, 9000)}", f"alter role {MASTER} reset all"]
+        # No parameter group of a life has this setting, which would hide the group's value.
+        setting = f"maintenance_work_mem = {dice.randrange(1100, 10_000)}"
+        postgres = [f"alter role {MASTER} set {setting}", f"alter role {MASTER} reset all"]
         mysql = [f"alter user {MASTER} with max_updates_per_hour {dice.choice([0, 10**8])}"]
         own = [f"grant delete on ledger to {WRITER}; revoke delete on ledger from {WRITER}"]
         own += [f"grant {dice.choice(['select', 'update'])} on marks to {WRITER}"]
