@@ -107,6 +107,23 @@ def test_a_scale_in_stops_before_keys_are_evicted_and_can_be_repeated(caches, sp
     assert follow_slots(group).exists(*keys) == len(keys)
 
 
+def test_the_messages_of_a_resharding_evict_no_keys(caches):
+    """A shard queues a message to each other member for each slot that it takes."""
+    shape = {"NumNodeGroups": 3, "ReplicasPerNodeGroup": 2, "AutomaticFailoverEnabled": True}
+    client = follow_slots(create(caches, "gossip", TIGHT | {"cluster-enabled": "yes"}, CacheNodeType=MICRO, **shape))
+    limit = client.info("memory", target_nodes=client.RANDOM)["maxmemory"]
+    keys = [f"{{f}}{n}" for n in range(170)]
+    fill(client, keys)
+    group = scale_in(caches, "gossip")
+    client = follow_slots(group)
+    assert (len(group["NodeGroups"]), client.exists(*keys)) == (2, len(keys))
+
+    def limits():
+        return {info["maxmemory"] for info in client.info("memory", target_nodes=client.PRIMARIES).values()}
+
+    until(lambda: limits() == {limit}, 20, "the limit holds again")
+
+
 def test_a_key_moves_although_no_client_may_send_as_much(caches):
     limits = {"cluster-enabled": "yes", "client-query-buffer-limit": "1048576", "proto-max-bulk-len": "1048576"}
     shape = {"NumNodeGroups": 2, "ReplicasPerNodeGroup": 0, "AutomaticFailoverEnabled": True}

@@ -10,8 +10,10 @@ use crate::error::EngineError;
 pub struct MemoryUse {
     /// The memory of its keys.
     pub data: u64,
-    /// The memory left before it evicts keys or refuses writes.
-    pub free: u64,
+    /// All its memory, except for the messages that wait for other members of its cluster.
+    pub used: u64,
+    /// The memory at which it evicts keys or refuses writes; 0 for none.
+    pub limit: u64,
 }
 
 impl RedisClient {
@@ -29,7 +31,7 @@ impl RedisClient {
                 .and_then(|value| value.trim().parse().ok())
                 .unwrap_or(0)
         };
-        let used = number("used_memory");
+        let used = number("used_memory").saturating_sub(number("mem_cluster_links"));
         let overhead = [
             "used_memory_startup",
             "mem_total_replication_buffers",
@@ -37,10 +39,8 @@ impl RedisClient {
         ];
         Ok(MemoryUse {
             data: used.saturating_sub(overhead.map(number).iter().sum()),
-            free: match number("maxmemory") {
-                0 => u64::MAX,
-                limit => limit.saturating_sub(used),
-            },
+            used,
+            limit: number("maxmemory"),
         })
     }
 

@@ -17,7 +17,9 @@ use quorate_engines::redis::{ClusterNode, ClusterNodeId, RedisClient, SlotOrder}
 use crate::agent::driver::StepError;
 use crate::agent::engine::Engine;
 use crate::agent::member::Member;
-use crate::decide::fit::{decide_space, keep_slots};
+use crate::agent::wanted::group_settings;
+use crate::decide::cluster::MOVES_MAX;
+use crate::decide::fit::{decide_space, free_memory, keep_slots, memory_limit, resharding_limit};
 use crate::decide::slots::{slots_of, without};
 use crate::model::{self, Cache, SlotRange};
 
@@ -34,6 +36,8 @@ const POLL_AGE_MAX: Duration = Duration::from_millis(700);
 const VALKEY_SLOTS_MAX: usize = 12;
 /// No further batch begins after this: the agent must see a failover, and report.
 const STEP_MAX: Duration = Duration::from_millis(500);
+/// How long a step waits for the target's agent to raise its memory limit. That of an earlier release never does.
+const RAISED_WITHIN: Duration = Duration::from_secs(2);
 /// Longer than a failover of the target takes.
 const STALLED_AFTER: Duration = Duration::from_secs(30);
 
@@ -41,7 +45,7 @@ const STALLED_AFTER: Duration = Duration::from_secs(30);
 fn batches<'s>(cache: &Cache, slots: &'s [u16]) -> impl Iterator<Item = &'s [u16]> + use<'s> {
     let size = match cache.settings.engine {
         model::Engine::Valkey => VALKEY_SLOTS_MAX,
-        _ => slots.len().max(1),
+        _ => MOVES_MAX,
     };
     let began = Instant::now();
     let batches = slots.chunks(size).enumerate();
@@ -107,14 +111,7 @@ impl Member {
         }
         // As at AWS, a new shard gets the Redis functions of an old one. Clients call them there from its first key on.
         step.from.share_functions(&target.client).await?;
-        let own_shard = cache.record.topology.shards.get(&self.id.shard);
-        let leaves = own_shard.is_some_and(|it| it.slots_wanted == Some(Vec::new()));
-        // More shards have more space, and a cache that evicts by design must be able to grow. A serverless one's limit follows its data.
-        let mut space = if leaves && !cache.record.settings.is_serverless() {
-            step.space(own, &cache.record).await?
-        } else {
-            Space::default()
-        };
+        let mut space = self.measure_space(&cache.record, &step, own).await?;
         for batch in batches(&cache.record, slots) {
             let ours = step.settle(batch, there, &seen_there).await?;
             let (empty, keyed) = step.inspect(&ours).await?;
@@ -130,6 +127,38 @@ impl Member {
         tracing::info!(cache = %cache.id, member = %self.id.folder(), first = slots.first(), count = slots.len(), %address, "slots moved");
         self.cluster.target = Some(target);
         Ok(())
+    }
+
+    /// The target's space for this step. Fails while the target is about to raise its memory limit.
+    async fn measure_space(
+        &self,
+        cache: &Cache,
+        step: &Move<'_>,
+        own: &ClusterNode,
+    ) -> Result<Space, StepError> {
+        // A serverless cache's limit follows its data.
+        if cache.settings.is_serverless() {
+            return Ok(Space::default());
+        }
+        let parameters = group_settings(self.host.catalog.view(), cache)?;
+        let Some(limit) = memory_limit(cache, &cache.settings.node_type, &parameters) else {
+            return Ok(Space::default());
+        };
+        let target = step.to.client.memory().await?;
+        let waited = self.cluster.stalled.map(|(since, _)| since.elapsed());
+        if target.limit < resharding_limit(cache, limit) && waited < Some(RAISED_WITHIN) {
+            return Err(StepError::Host(format!(
+                "the engine at {} has not raised its memory limit yet",
+                step.to.address
+            )));
+        }
+        // More shards have more space, and a cache that evicts by design must be able to grow.
+        let own_shard = cache.topology.shards.get(&self.id.shard);
+        if own_shard.is_none_or(|it| it.slots_wanted != Some(Vec::new())) {
+            return Ok(Space::default());
+        }
+        step.space(own, cache, free_memory(target.used, limit))
+            .await
     }
 
     /// Names the cause in an event once migrations have failed for a while. They are still retried: a slot may be half moved.
@@ -276,8 +305,8 @@ impl Move<'_> {
         Ok(ours)
     }
 
-    async fn space(&self, own: &ClusterNode, cache: &Cache) -> Result<Space, StepError> {
-        let (ours, theirs) = (self.from.memory().await?, self.to.client.memory().await?);
+    async fn space(&self, own: &ClusterNode, cache: &Cache, free: u64) -> Result<Space, StepError> {
+        let ours = self.from.memory().await?;
         let slots = own
             .slots
             .iter()
@@ -291,7 +320,7 @@ impl Move<'_> {
         let all = slots_of(&slots).len();
         let going = all - slots_of(&without(&slots, wanted)).len();
         Ok(Space {
-            free: decide_space(ours.data, (going, all), theirs.free),
+            free: decide_space(ours.data, (going, all), free),
             open: own.migrating.iter().map(|(slot, _)| *slot).collect(),
         })
     }

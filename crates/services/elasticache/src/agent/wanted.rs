@@ -7,6 +7,7 @@ use quorate_control::{CatalogError, View};
 use quorate_engines::redis::{Accounts, ClientUser};
 
 use crate::agent::logins::{digest, iam_password};
+use crate::decide::fit::resharding_limit;
 use crate::model::{Auth, Cache, EngineVersion, ParameterGroup, TokenHash, User, UserGroup};
 use crate::offerings::{Directive, effective_parameters, find_node_type};
 use crate::offerings::{blocked_commands, parameters_without_effect, serverless_parameters};
@@ -41,10 +42,13 @@ pub(crate) fn directives(cache: &Cache, set: &BTreeMap<String, String>) -> Vec<D
     });
     let mut shards = cache.topology.shards.values();
     if shards.any(|shard| shard.slots_wanted.is_some()) {
-        // A key moves in one command, which may be larger than any that clients may send.
-        let limits = directives.iter_mut();
-        for limit in limits.filter(|it| INPUT_LIMITS.contains(&it.name.as_str())) {
-            limit.value = MOVED_KEY_BYTES_MAX.to_string();
+        for limit in &mut directives {
+            if INPUT_LIMITS.contains(&limit.name.as_str()) {
+                // A key moves in one command, which may be larger than any that clients may send.
+                limit.value = MOVED_KEY_BYTES_MAX.to_string();
+            } else if let ("maxmemory", Ok(bytes)) = (limit.name.as_str(), limit.value.parse()) {
+                limit.value = resharding_limit(cache, bytes).to_string();
+            }
         }
     }
     directives

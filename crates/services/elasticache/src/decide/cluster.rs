@@ -21,7 +21,7 @@ pub const ELECTION_WAIT_MS: u64 = 30_000;
 /// rounds of the cluster bus.
 pub const KNOWN_MS_MIN: u64 = 3_000;
 /// Most slots that are moved per poll.
-const MOVES_MAX: usize = 256;
+pub const MOVES_MAX: usize = 256;
 /// The offset between the port of an engine and that of its bus: engines of clusters listen from 20000 to 27000, so their buses
 /// stay below the ports of nodes and of outgoing connections.
 const BUS_BELOW: u16 = 10_000;

@@ -6,6 +6,9 @@ use crate::decide::slots::without;
 use crate::model::{Cache, EngineVersion, MemberNumber, Order, ShardNumber, SlotRange};
 use crate::offerings::{effective_parameters, find_node_type};
 
+/// The most memory that the messages of one resharding step take, on the link to one other member.
+const QUEUED_BYTES_MAX: u64 = 2 << 20;
+
 /// The engines' memory limit with this node type and these parameters; none for Memcached, which restarts empty.
 #[must_use]
 pub fn memory_limit(
@@ -36,6 +39,22 @@ pub fn memory_limit(
 #[must_use]
 pub fn is_within_limit(bytes: u64, limit: u64) -> bool {
     bytes <= limit.saturating_add(limit / 50)
+}
+
+/// The engines' memory limit while slots move. A shard queues a message to each other member for each slot that it takes, and would
+/// evict keys to make space for those. It also holds an arriving key twice, for which it gets half of the reserved memory.
+#[must_use]
+pub fn resharding_limit(cache: &Cache, limit: u64) -> u64 {
+    let all = find_node_type(&cache.settings.node_type).map_or(0, |it| it.maxmemory_bytes);
+    let shards = cache.topology.shards.values();
+    let members: usize = shards.map(|shard| shard.members.len()).sum();
+    limit + all.saturating_sub(limit) / 2 + members as u64 * QUEUED_BYTES_MAX
+}
+
+/// The memory that a shard has for more keys. A twentieth stays free, for its clients' buffers.
+#[must_use]
+pub fn free_memory(used: u64, limit: u64) -> u64 {
+    (limit - limit / 20).saturating_sub(used)
 }
 
 /// How many bytes of keys a shard may give another that has `free` bytes, when `going` of its `all` slots are still to move there.
@@ -88,6 +107,17 @@ mod tests {
         assert_eq!(decide_space(100, (5, 10), 100), None);
         assert_eq!(decide_space(100, (5, 10), 60), Some(60));
         assert_eq!(decide_space(100, (5, 10), 40), Some(0));
+    }
+
+    #[test]
+    fn a_resharding_borrows_reserved_memory_and_fills_no_shard_to_its_limit() {
+        let cache = fixture::cache(1);
+        let all = find_node_type(&cache.settings.node_type).unwrap();
+        let all = all.maxmemory_bytes;
+        let without_reserve = resharding_limit(&cache, all);
+        assert!(without_reserve >= all + QUEUED_BYTES_MAX);
+        assert_eq!(resharding_limit(&cache, all - 100), without_reserve - 50);
+        assert_eq!((free_memory(900, 1_000), free_memory(960, 1_000)), (50, 0));
     }
 
     #[test]
