@@ -1,4 +1,4 @@
-"""The soak's driver: episodes of faults on a region under load, and the checks after each (docs/design/generated-checks.md)."""
+"""The soak's driver: faults on a region under load, and the checks after each (docs/design/generated-checks.md)."""
 
 import contextlib
 import os
