@@ -83,3 +83,15 @@ def test_the_index_of_a_log_is_verified_before_a_start(name):
         (trial,) = matrix.play([case], None)
         assert not trial.finding
         assert name in str(trial.subject.events())
+
+
+@pytest.mark.parametrize("subject", ["mariadb", "mysql"])
+def test_a_binary_log_that_is_deleted_under_its_server_is_put_back(subject):
+    """The server writes on without a word, but no follower could reconnect, and it would not start again."""
+    case = Case.parse(f"{subject} leader data/binlog.N missing running")
+    with matrix_of([case.subject], seed=1) as matrix:
+        (trial,) = matrix.play([case], None)
+        assert not trial.finding
+        assert "is mended from the engine's open file" in str(trial.subject.events())
+        assert trial.count_retired() == 0
+        trial.subject.check_restore()

@@ -50,7 +50,8 @@ fn is_file_of(log: &str, name: &str) -> bool {
     number.is_some_and(|it| it.len() >= 6 && it.bytes().all(|digit| digit.is_ascii_digit()))
 }
 
-/// A crash can leave a name without its file, or a file without its name. Only a changed name leaves both.
+/// A crash can leave a name without its file, or a file without its name. Only a changed name leaves both. MySQL lists a name
+/// twice if it rotates a log whose open file was deleted.
 fn is_intact(index: &[u8], log: &str, files: &BTreeSet<String>) -> bool {
     let Ok(index) = str::from_utf8(index) else {
         return false;
@@ -61,7 +62,8 @@ fn is_intact(index: &[u8], log: &str, files: &BTreeSet<String>) -> bool {
     };
     let listed: Option<BTreeSet<String>> = index.split_inclusive('\n').map(name_in).collect();
     listed.is_some_and(|listed| {
-        log == RELAY_LOG || listed.is_subset(files) || listed.is_superset(files)
+        let is_unique = listed.len() == index.lines().count();
+        log == RELAY_LOG || (is_unique && (listed.is_subset(files) || listed.is_superset(files)))
     })
 }
 
@@ -99,6 +101,7 @@ mod tests {
             }
         }
         assert!(is_found(b"./binlog.000007\n./binlog.000009\n", &["7", "8"]));
+        assert!(is_found(b"./binlog.000007\n./binlog.000007\n", &["7"]));
         assert!(is_found(&INDEX[..20], &["7", "8"]));
     }
 }

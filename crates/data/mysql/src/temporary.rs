@@ -4,15 +4,14 @@
 //! which session owns a file.
 
 use std::fs;
-use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use nix::unistd::{Gid, Uid, setfsgid, setfsuid};
 use quorate_engines::measure::{BLOCK_BYTES, bytes_below};
-use quorate_engines::{EngineAccount, EngineError, TemporaryFiles, blocking};
+use quorate_engines::{EngineError, TemporaryFiles, blocking};
 
+use crate::open_files::map_deleted;
 use crate::running::RunningMysql;
 use crate::standby::NO_SUCH_THREAD;
 use crate::{ADMIN_USER, REPLICATION_USER};
@@ -30,59 +29,19 @@ pub(crate) async fn measure(server: &RunningMysql) -> Result<TemporaryFiles, Eng
     let folder = server.paths().tmp();
     let account = server.account().of(server.paths().root());
     let measured = blocking(move || {
-        let nameless = match nameless_bytes(pid) {
-            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-                nameless_bytes_as(&account, pid)
-            }
-            measured => measured,
-        };
+        let is_temporary = |path: &Path| path.parent().is_some_and(|it| it.ends_with("tmp"));
+        let bytes = |descriptor| Ok(fs::metadata(descriptor)?.blocks() * BLOCK_BYTES);
+        let nameless: u64 = map_deleted((pid, &account), is_temporary, bytes)?
+            .iter()
+            .sum();
         Ok(TemporaryFiles {
-            session_bytes: nameless? + bytes_below(&folder, |path| path == Path::new(SHARED))?,
+            session_bytes: nameless + bytes_below(&folder, |path| path == Path::new(SHARED))?,
             shared_bytes: bytes_below(&folder, |path| path != Path::new(SHARED))?,
         })
     });
     measured
         .await
         .map_err(EngineError::io("measure temporary files"))
-}
-
-/// The total size of a process's open but deleted files in a `tmp` folder.
-fn nameless_bytes(pid: u32) -> io::Result<u64> {
-    let mut bytes = 0;
-    for open in fs::read_dir(format!("/proc/{pid}/fd"))? {
-        match bytes_if_nameless(&open?.path()) {
-            // The file was closed meanwhile.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            measured => bytes += measured?,
-        }
-    }
-    Ok(bytes)
-}
-
-fn bytes_if_nameless(descriptor: &Path) -> io::Result<u64> {
-    // Check the file's name before calling stat: other open files may be on an Aurora member's FUSE mount, which can hang.
-    let target = fs::read_link(descriptor)?;
-    let is_nameless = target
-        .parent()
-        .is_some_and(|folder| folder.ends_with("tmp"))
-        && target.to_string_lossy().ends_with(" (deleted)");
-    if !is_nameless {
-        return Ok(0);
-    }
-    Ok(fs::metadata(descriptor)?.blocks() * BLOCK_BYTES)
-}
-
-/// Measures a process's deleted temporary files as the engine's account, because root in a container lacks `CAP_SYS_PTRACE`. Only
-/// one short-lived thread switches its ids.
-fn nameless_bytes_as(account: &EngineAccount, pid: u32) -> io::Result<u64> {
-    let uid = Uid::from_raw(account.uid());
-    let gid = Gid::from_raw(account.gid());
-    let thread = std::thread::Builder::new().spawn(move || {
-        setfsgid(gid);
-        setfsuid(uid);
-        nameless_bytes(pid)
-    })?;
-    thread.join().expect("measuring does not panic")
 }
 
 /// Ends the sessions whose statement has worked for a second, or else the one that has worked longest. Waiting statements are

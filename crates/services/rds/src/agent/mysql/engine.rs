@@ -112,6 +112,7 @@ impl InstanceEngine for Mysql {
     ) -> Result<Vec<BadPage>, StepError> {
         // InnoDB keeps each file's length in its header, and refuses a table that is missing.
         let mut lost = member.older_tables().await?;
+        lost.extend(member.missing_log().await?);
         // A crash may tear an Aria page that its log then mends, so an only copy starts all the same.
         let instance = assignment.instance();
         if check == ExtentCheck::Pages && (instance.topology.in_sync || instance.source.is_some()) {
@@ -146,11 +147,15 @@ impl InstanceEngine for Mysql {
     async fn lost_pages(
         &self,
         member: &Member,
-        _assignment: &Assignment,
+        assignment: &Assignment,
         only: Option<&[PathBuf]>,
         _bytes_per_s: u64,
     ) -> Result<Vec<BadPage>, StepError> {
+        if let Err(error) = member.restore_log(assignment).await {
+            tracing::warn!(instance = %assignment.id(), %error, "a deleted binary log was not restored");
+        }
         let mut lost = member.older_tables().await?;
+        lost.extend(member.missing_log().await?);
         lost.extend(member.bad_system_files().await?);
         lost.retain(|bad| only.is_none_or(|only| only.contains(&bad.file)));
         if let Some(server) = member.host.mysql_server(&member.resource_id) {

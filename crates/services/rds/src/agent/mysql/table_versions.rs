@@ -6,10 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
 use quorate_engines::{EngineError, MemberPaths, blocking, durable, millis};
-use quorate_integrity::{BAD_PAGES_MAX, BadPage, InnodbVersions, bad_system_tables};
-use quorate_mysql::bad_log_indexes;
+use quorate_integrity::{BAD_PAGES_MAX, BadPage, InnodbVersions, PageFault, bad_system_tables};
+use quorate_mysql::{bad_log_indexes, deleted_log};
 
+use crate::agent::assignment::Assignment;
+use crate::agent::driver::StepError;
 use crate::agent::member::Member;
+use crate::model::EventCategory;
 
 const FORMAT: u32 = 1;
 
@@ -39,6 +42,36 @@ impl Member {
         blocking(read)
             .await
             .map_err(EngineError::io("verify the system files"))
+    }
+
+    /// The open file of a running server's binary log, if it was deleted.
+    pub(super) async fn missing_log(&self) -> Result<Option<BadPage>, EngineError> {
+        if self.host.server_of(&self.resource_id).is_none() {
+            return Ok(None);
+        }
+        let data = self.paths.data();
+        let file = blocking(move || deleted_log(&data)).await;
+        let file = file.map_err(EngineError::io("look for the binary log"))?;
+        let (page, fault) = (0, PageFault::Lost);
+        Ok(file.map(|file| BadPage { file, page, fault }))
+    }
+
+    /// Has the running server's binary log put back if it was deleted, with an event.
+    pub(super) async fn restore_log(&self, assignment: &Assignment) -> Result<(), StepError> {
+        let Some(server) = self.host.mysql_server(&self.resource_id) else {
+            return Ok(());
+        };
+        let Some(file) = server.restore_deleted_log().await? else {
+            return Ok(());
+        };
+        let message = format!(
+            "The copy in {} was damaged, and is mended from the engine's open file: {} was missing",
+            self.host.config.node.zone(),
+            file.display()
+        );
+        assignment
+            .emit_event(&self.host, &message, EventCategory::Failure)
+            .await
     }
 
     /// Brings the record up to date, unless that is not `due` yet. Returns when it is due next: it may take a hundredth of the time.
