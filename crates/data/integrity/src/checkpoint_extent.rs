@@ -16,8 +16,9 @@ use crate::postgres_pages::PAGE_BYTES;
 
 pub(crate) const PREPARED_FOLDER: &str = "pg_twophase";
 const VERSION_FILE: &str = "PG_VERSION";
-/// Names the files of a database's own catalogs.
+/// Names the files of a database's own catalogs, or of those that all databases share.
 const MAP_FILE: &str = "pg_filenode.map";
+const SHARED_FOLDER: &str = "global";
 
 /// A page that the checkpoint has written, near the end of its file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,25 +115,34 @@ impl DurablePage {
     }
 }
 
+/// A missing file counts as empty.
+fn read_small(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    absent_as_none(open(path).and_then(|mut file| io::copy(&mut file, &mut bytes)))?;
+    Ok(bytes)
+}
+
 /// The one of a database's two fixed files that is damaged.
 fn bad_file_of(data: &Path, database: &Path) -> io::Result<Option<PathBuf>> {
-    let read = |path: PathBuf| -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        absent_as_none(open(&path).and_then(|mut file| io::copy(&mut file, &mut bytes)))?;
-        Ok(bytes)
-    };
-    if read(data.join(database).join(VERSION_FILE))? != read(data.join(VERSION_FILE))? {
-        return Ok(Some(database.join(VERSION_FILE)));
+    let version = database.join(VERSION_FILE);
+    if read_small(&data.join(&version))? != read_small(&data.join(VERSION_FILE))? {
+        return Ok(Some(version));
     }
+    bad_map_of(data, database)
+}
+
+/// A running server refuses every new session for a damaged map, and says so only to them.
+fn bad_map_of(data: &Path, folder: &Path) -> io::Result<Option<PathBuf>> {
+    let file = folder.join(MAP_FILE);
+    let map = read_small(&data.join(&file))?;
     // Its checksum comes last, and up to version 15 before four bytes of padding.
-    let map = read(data.join(database).join(MAP_FILE))?;
     let is_summed_at = |from_end: usize| {
         let parts = map.len().checked_sub(from_end).map(|at| map.split_at(at));
         parts.is_some_and(|(summed, rest)| {
             !summed.is_empty() && rest[..4] == crc32c::crc32c(summed).to_ne_bytes()
         })
     };
-    Ok((!is_summed_at(4) && !is_summed_at(8)).then(|| database.join(MAP_FILE)))
+    Ok((!is_summed_at(4) && !is_summed_at(8)).then_some(file))
 }
 
 impl CheckpointExtent {
@@ -199,6 +209,7 @@ impl CheckpointExtent {
                 lost.insert(file.clone(), 0);
             }
         }
+        lost.extend(bad_map_of(data, Path::new(SHARED_FOLDER))?.map(|file| (file, 0)));
         for database in &self.databases {
             lost.extend(bad_file_of(data, database)?.map(|file| (file, 0)));
         }
@@ -250,11 +261,11 @@ mod tests {
         fs::write(data.join("pg_xact/0000"), [0x55; 2]).unwrap();
         fs::write(data.join(VERSION_FILE), "15").unwrap();
         fs::write(data.join("base/5").join(VERSION_FILE), "15").unwrap();
-        fs::write(
-            data.join("base/5").join(MAP_FILE),
-            [*b"maps", crc32c::crc32c(b"maps").to_ne_bytes()].concat(),
-        )
-        .unwrap();
+        fs::create_dir(data.join(SHARED_FOLDER)).unwrap();
+        let map = [*b"maps", crc32c::crc32c(b"maps").to_ne_bytes()].concat();
+        for folder in ["base/5", SHARED_FOLDER] {
+            fs::write(data.join(folder).join(MAP_FILE), &map).unwrap();
+        }
         write_table(data, &[10, 20, 30, 110, 0]);
         let extent = CheckpointExtent::default()
             .advanced(data, CHECKPOINT)
@@ -301,6 +312,7 @@ mod tests {
             ("pg_xact/0000", &[0x54, 0x55], true),
             ("base/5/PG_VERSION", b"1", true),
             ("base/5/pg_filenode.map", &[0; 8], true),
+            ("global/pg_filenode.map", &[0; 8], true),
         ] {
             let (folder, extent) = folder();
             fs::write(folder.path().join(file), content).unwrap();

@@ -5,10 +5,13 @@ use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use crate::checkpoint_extent::absent_as_none;
 use crate::pages::{PageCheck, PageFormat, files_below, is_zero};
 
 pub(crate) const PAGE_BYTES: usize = 8_192;
 const PAGES_PER_FILE: u64 = 131_072;
+/// Each session starts from this cache of the catalogs, and makes it anew if it is gone.
+const CATALOG_CACHE: &str = "pg_internal.init";
 const LANES: usize = 32;
 /// The initial value of each lane.
 #[rustfmt::skip]
@@ -65,6 +68,10 @@ impl PageFormat for PostgresPages {
     fn clear_bad_hints(&self, data: &Path) -> io::Result<u64> {
         let mut cleared = 0;
         for path in files_of_tablespaces(data)? {
+            // It has no checksum, so it goes whether it is damaged or not.
+            if path.ends_with(CATALOG_CACHE) {
+                absent_as_none(std::fs::remove_file(data.join(&path)))?;
+            }
             let Some(first) = first_block_of_map(&path) else {
                 continue;
             };
@@ -163,7 +170,9 @@ mod tests {
         for name in names {
             std::fs::write(folder.join(name), pages.concat()).unwrap();
         }
+        std::fs::write(folder.join(CATALOG_CACHE), "cached").unwrap();
         assert_eq!(PostgresPages.clear_bad_hints(data.path()).unwrap(), 2);
+        assert!(!folder.join(CATALOG_CACHE).exists());
         let (kept, cleared) = (pages.concat(), [[0; PAGE_BYTES], pages[1]].concat());
         let found = names.map(|name| std::fs::read(folder.join(name)).unwrap());
         assert!(found == [kept.clone(), kept, cleared.clone(), cleared]);
