@@ -49,6 +49,8 @@ class CacheLife(Life):
 
     def begin(self, dice):
         self.session, self.snapshots, self.groups, self.unsettled = None, {}, set(), None
+        # The engine may evict keys with a lifetime. For others, it refuses writes when it is full.
+        self.ballast_s = dice.choice([86_400, None])
         (offered, *_) = self.versions(self.engine)
         shape = {"NumNodeGroups": 2, "ReplicasPerNodeGroup": 1} if self.IS_SHARDED else {"NumCacheClusters": 2}
         self.api.create_replication_group(
@@ -200,12 +202,13 @@ class CacheLife(Life):
 
     @move(2)
     def fill(self, dice):
-        """Until the fullest shard is near its limit. The keys have a lifetime, so the engine may evict them."""
+        """Until the fullest shard is near its limit."""
         client, primaries = self.client(), [connect(shard[0]) for shard in self.shards()]
         _write_each_type(client, self.new_name("keys"))
         limit = min(73e6, *(server.info("memory")["maxmemory"] for server in primaries))
         while max(server.info("memory")["used_memory"] for server in primaries) < _FULL_SHARE * limit:
-            client.set(self.new_name("ballast"), random.Random(dice.random()).randbytes(_BALLAST_BYTES), ex=86_400)
+            ballast = random.Random(dice.random()).randbytes(_BALLAST_BYTES)
+            client.set(self.new_name("ballast"), ballast, ex=self.ballast_s)
         self.learn()
 
     @move(2)

@@ -12,6 +12,8 @@ from .steps import move
 BROKEN = ("failed", "incompatible-restore")
 # The engine's own checks and the census may call an upgrade off. pg_upgrade must restore all that users can make.
 _FAILED_UPGRADE = re.compile(r"not upgraded.*ERROR:", re.DOTALL)
+# The judge's rules that always end a blue/green deployment.
+_OBSTACLES = ("xa", "xa_left_prepared", "memory_table", "write_grant_tables")
 # For each dialect, parameters with values that the engine shows as they are given.
 _POSTGRES = {"work_mem": (2048, 8192), "max_connections": (80, 300), "max_locks_per_transaction": (64, 200)}
 _MYSQL = {"max_connections": (80, 300), "thread_stack": (393216, 524288), "lock_wait_timeout": (50, 500)}
@@ -198,25 +200,40 @@ class ManagedLife(SqlLife):
             return
         named = {"BlueGreenDeploymentIdentifier": made["BlueGreenDeployment"]["BlueGreenDeploymentIdentifier"]}
 
-        def after(status):
-            def described():
-                (found,) = self.api.describe_blue_green_deployments(**named)["BlueGreenDeployments"]
-                return found["Status"] != status and found
+        def described():
+            return self.api.describe_blue_green_deployments(**named)["BlueGreenDeployments"][0]
 
-            found = self.wait(described, f"the deployment is past {status}")
+        def after(status):
+            found = self.wait(lambda: (it := described())["Status"] != status and it, f"it is past {status}")
             self.story.append(f"  the deployment is {found['Status']}: {found.get('StatusDetails')}")
             return found
 
-        is_disturbed = self.is_disturbed()
+        def has_begun_or_stopped():
+            switch_over = self.api.switchover_blue_green_deployment
+            return self.ask(switch_over, **named) or described()["Status"] == "INVALID_CONFIGURATION"
+
+        may_fail = self.is_disturbed()
         if dice.random() < 0.5:
             self.disturb()
         found = after("PROVISIONING")
         if found["Status"] == "AVAILABLE" and dice.random() < 0.85:
-            self.wait(lambda: self.ask(self.api.switchover_blue_green_deployment, **named), "a switchover is accepted")
+            may_fail |= self.work_on_blue_side(dice)
+            self.wait(has_begun_or_stopped, "a switchover is accepted")
             self.disturb()
             found = after("SWITCHOVER_IN_PROGRESS")
-            assert is_disturbed or found["Status"] == "SWITCHOVER_COMPLETED", found.get("StatusDetails")
+            assert may_fail or found["Status"] == "SWITCHOVER_COMPLETED", found.get("StatusDetails")
         self.end_deployment(named, found)
+
+    def work_on_blue_side(self, dice):
+        """Returns whether that may be an obstacle, as some of the judge's statements are."""
+        self.wait_at_rest()
+        self.writer.wait_for_write()
+        self.check_primary()
+        self.change_rows()
+        if changes_schema := not self.is_postgres and dice.random() < 0.5:
+            self.change_schema(dice, without=_OBSTACLES)
+            self.remove_obstacles()
+        return changes_schema
 
     def end_deployment(self, named, found):
         has_switched = found["Status"] == "SWITCHOVER_COMPLETED"

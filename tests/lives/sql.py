@@ -23,12 +23,15 @@ WRITER = "writer"
 _VALUES = ("rows ", "counter ", "large object ", "status of event ")
 # The things that a later version may have more or fewer of.
 _OF_VERSION = ("account pg_", "account mysql.", "membership ", "extension ", "comment ")
-_OWN_ROWS = re.compile(r"rows shop\.(public\.)?(ledger|marks)")
+# The life's own rows, and what a blue/green deployment has while it lasts.
+_IGNORED = re.compile(r"rows shop\.(public\.)?(ledger|marks)|publication .*\.rds_blue_green")
 _MASTER_ACCOUNT = (f"account {MASTER}@%", f"grants of {MASTER}@%")
 # pg_upgrade leaves out an index whose creation has failed.
 _INVALID_INDEX = re.compile(r" \| f \| . \| .$")
 # How the engines refuse a login.
 _REFUSALS = ("password authentication failed", "Access denied")
+# The judge's rules that change rows alone, and so can be played again.
+_ROW_RULES = ("insert", "update", "delete", "insert_select", "upsert", "transaction", "savepoints", "refresh")
 _ODD_POSTGRES = (
     "create extension if not exists postgres_fdw; create server {0} foreign data wrapper postgres_fdw",
     "create extension if not exists pg_stat_statements",
@@ -83,7 +86,9 @@ class SqlLife(Life):
         self.times, self.snapshots = [], {}
         # When the API was last given a password, and which.
         self.password_of_api = (now(), PASSWORD)
-        self.marks, self.session, self.databases = 0, None, set()
+        # The judge's statements that have been played, by seed.
+        self.workloads = {}
+        self.marks, self.session = 0, None
         self.create(dice)
         self.sql(
             "create table marks (n int primary key)",
@@ -134,7 +139,7 @@ class SqlLife(Life):
 
     def state_of(self, database, passwords):
         written = {number for (number,) in database.ask("select n from ledger")}
-        content = {name: value for name, value in contents(database).items() if not _OWN_ROWS.fullmatch(name)}
+        content = {name: value for name, value in contents(database).items() if not _IGNORED.fullmatch(name)}
         return SqlState(
             content, written, {user: list(own) for user, own in passwords.items()}, self.series_of(database)
         )
@@ -174,7 +179,8 @@ class SqlLife(Life):
                 is_admitted = self.read(lambda u=user, p=password: logs_in(u, p), where)
                 assert not is_admitted, f"{where}: an earlier password of {user} logs in"
 
-    def check(self):
+    def check_primary(self):
+        """Returns its state."""
         acknowledged = self.writer.acknowledged()
         if self.model.has_other_password:
             self.wait_true(lambda: self.primary().connect().close(), "the new password is in effect")
@@ -182,6 +188,10 @@ class SqlLife(Life):
         found = self.read(lambda: self.state_of(self.primary(), self.passwords), "the primary")
         self.compare(self.model, found, self.allowed, "the primary")
         assert_written(acknowledged, found.written, "the primary")
+        return found
+
+    def check(self):
+        found = self.check_primary()
         self.jumps.note(self.model.content, found.content)
         self.allowed = allowances.HANDED_OVER
         self.mark(found)
@@ -231,16 +241,22 @@ class SqlLife(Life):
     # The other door.
 
     @move(2)
-    def change_schema(self, dice):
-        seed = dice.choice([seed for seed in range(1, 1000) if seed not in self.databases])
-        self.databases.add(seed)
-        player = Player(self.primary())
-        off = rules_off(self.engine, [NEW_REPLICA])
+    def change_schema(self, dice, without=()):
+        seed = dice.choice([seed for seed in range(1, 1000) if seed not in self.workloads])
+        off = {*rules_off(self.engine, [NEW_REPLICA]), *without}
         # An unlogged table may have such a sequence.
         off |= {"unlogged_table"} if "unlogged_sequence" in off else set()
-        for block in draw_statements(self.engine.dialect, seed, off):
-            for statement in block:
-                player.play(statement)
+        self.workloads[seed] = [it for block in draw_statements(self.engine.dialect, seed, off) for it in block]
+        self.play_statements(self.workloads[seed])
+
+    def change_rows(self):
+        """In the tables that are still there."""
+        self.play_statements([it for own in self.workloads.values() for it in own if it.source in _ROW_RULES])
+
+    def play_statements(self, statements):
+        player = Player(self.primary())
+        for statement in statements:
+            player.play(statement)
         player.leave()
         self.learn()
 
