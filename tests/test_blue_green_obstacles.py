@@ -8,6 +8,7 @@ import pytest
 from harness.aws import MASTER, error_of
 from harness.blue_green import Aurora, Deployment, Instance, once_available, open_region, takes_writes
 from harness.poll import until
+from judge.compare import contents, differences
 
 pytestmark = [pytest.mark.rotates("makes a deployment for each case"), pytest.mark.timeout(500)]
 
@@ -149,6 +150,47 @@ def test_large_rows_and_statements_that_mean_their_user_arrive_on_the_green_side
     assert shop.one("select @@max_allowed_packet") == limit
     assert shop.one("select definer from information_schema.events") == f"{MASTER}@%"
     shop.ask("grant later to analyst")
+
+
+@pytest.mark.parametrize(("program", "series"), [("mariadb", "11.8"), ("mysql", "8.4")])
+def test_a_migration_arrives_on_the_green_side_and_one_that_cannot_ends_the_switchover(make_region, program, series):
+    source = create_source(make_region, program, series=series)
+    deployment = Deployment(source).provisioned()
+    mariadb = [
+        "set system_versioning_alter_history = keep, binlog_alter_two_phase = on",
+        "create table audited (n int primary key) with system versioning",
+        "alter table audited add note text",
+    ]
+    with source.database.connect() as session:
+        for statement in (
+            *(mariadb if program == "mariadb" else ()),
+            "create table parts (n int primary key) partition by hash (n) partitions 1",
+            "create table whole (n int primary key)",
+            "insert into whole values (1)",
+            "alter table parts exchange partition p0 with table whole",
+            "create table plain (n int) engine = myisam",
+            *(f"insert into {table} values ({n})" for n in range(200) for table in ("whole", "plain")),
+            "create view seen as select 1",
+            "create user intern",
+        ):
+            session.execute(statement)
+        for halfway in ("drop table whole, missing", "drop view seen, missing", "create user clerk, clerk"):
+            with pytest.raises(source.database.ERRORS):
+                session.execute(halfway)
+    before = contents(source.database)
+    deployment.switch_over()
+    deployment.delete()
+    assert differences(before, contents(source.database)) == []
+
+    source.rds.wait_available(source.name)
+    deployment = Deployment(source).provisioned()
+    source.database.ask("grant select on shop.* to intern")
+    source.database.ask("update mysql.db set Select_priv = 'N' where user = 'intern'")
+    # The switchover is refused if the green side has been quick to report it.
+    with contextlib.suppress(source.api.exceptions.InvalidBlueGreenDeploymentStateFault):
+        source.api.switchover_blue_green_deployment(**deployment.named, SwitchoverTimeout=3600)
+    ended = ("SWITCHOVER_FAILED", "INVALID_CONFIGURATION")
+    assert "mysql.db" in deployment.wait(lambda it: it["Status"] in ended, "it ends", 60)["StatusDetails"]
 
 
 def test_versioned_rows_arrive_on_a_mariadb_whose_timestamps_end_later(make_region):

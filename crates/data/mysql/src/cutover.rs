@@ -142,13 +142,16 @@ impl Cutover for RunningMysql {
         if !self.follows_blue().await? {
             return Ok(());
         }
+        // An applier that started meanwhile would create its account again.
+        let mut applying = self.applying().lock().await;
+        applying.take();
         self.ask_apart(DOING, &[
+            // Logged, as the standby, the replicas and the snapshots that were made meanwhile have the account too.
+            &format!("DROP USER IF EXISTS {APPLIER_USER}@localhost"),
             "START TRANSACTION",
             &format!("DELETE FROM {SOURCE}"),
             &format!("UPDATE {PROGRESS} SET turn = turn + 1, state = 'stopped', file = NULL, position = NULL, gtids = NULL, behind = NULL, in_doubt = NULL, errno = 0, error = NULL"),
             "COMMIT",
-            // Logged, as the standby, the replicas and the snapshots that were made meanwhile have the account too.
-            &format!("DROP USER IF EXISTS {APPLIER_USER}@localhost"),
         ]).await
     }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use mysql_async::SslOpts;
 use mysql_async::prelude::Queryable;
-use mysql_async::{Conn, OptsBuilder, Row};
+use mysql_async::{Conn, Error, OptsBuilder, Row};
 use quorate_base::UnixMillis;
 use quorate_engines::EngineError;
 use tokio::task::JoinHandle;
@@ -190,7 +190,9 @@ impl Applier {
         order
             .commit(&mut session, "state = 'running', errno = 0, error = NULL")
             .await?;
-        let mut translator = Translator::new(self.flavour, order.place.clone(), order.skips);
+        let is_green = self.own_tls.is_some();
+        let mut translator =
+            Translator::new(self.flavour, order.place.clone(), order.skips, is_green);
         let mut row_ends = RowEnds::new(self.flavour, self.version);
         let mut is_in_doubt = false;
         loop {
@@ -199,7 +201,7 @@ impl Applier {
             let mut steps = translator.take(&event)?;
             // Batch transactions only for blue/green deployments: users of an external source may skip or delay single
             // transactions.
-            if self.own_tls.is_some() {
+            if is_green {
                 steps = read_ahead(&mut log, &mut translator, steps)?;
             }
             for step in steps {
@@ -219,6 +221,12 @@ impl Applier {
                         let sql = row_ends.convert(&mut session, sql).await?;
                         session.query_drop(sql).await?;
                     }
+                    Step::RunFailing(sql, code) => match session.query_drop(sql).await {
+                        Err(Error::Server(error)) if error.code == code => {}
+                        Err(other) => return Err(other.into()),
+                        Ok(()) => return Err(Halt::unexpected_success(code)),
+                    },
+                    Step::Nontransactional => {}
                     Step::Doubt(sql) => {
                         order
                             .commit(&mut session, &format!("in_doubt = {}", note(&sql)))

@@ -60,6 +60,7 @@ mod tests {
             '(' => Step::Begin,
             ')' => Step::Commit(Default::default()),
             'r' => Step::Run("BINLOG ''".into()),
+            'n' => Step::Nontransactional,
             _ => Step::Run("ROLLBACK".into()),
         };
         letters.chars().map(step).collect()
@@ -68,7 +69,7 @@ mod tests {
     #[test]
     fn only_whole_transactions_of_rows_share_a_commit() {
         assert_eq!(merge(steps("(r)(rr)(r)")), steps("(r(rr(r)"));
-        for apart in ["r)(r)(r", "(r)(rx)(r)", "(r)x(r)"] {
+        for apart in ["r)(r)(r", "(r)(rx)(r)", "(r)x(r)", "(r)(rn)(r)"] {
             assert_eq!(merge(steps(apart)), steps(apart));
         }
     }

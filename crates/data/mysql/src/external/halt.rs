@@ -40,6 +40,12 @@ impl Halt {
         Halt::Lasting(PACKET_TOO_LARGE, why.to_owned())
     }
 
+    pub(super) fn unexpected_success(code: u16) -> Halt {
+        Halt::fatal(format!(
+            "A statement has succeeded here, but failed with error {code} at the source"
+        ))
+    }
+
     pub(super) fn of_source(error: Error) -> Halt {
         let Error::Server(error) = error else {
             return Halt::unreachable(error);

@@ -33,13 +33,25 @@ fn big_endian<'a>(bytes: impl Iterator<Item = &'a u8>) -> u64 {
     bytes.fold(0, |sum, byte| sum << 8 | u64::from(*byte))
 }
 
-/// Builds the `SET` statement that recreates the source session's variables for a logged statement, and reads that session's account
-/// if the statement depends on it. None if the event is truncated.
+/// The state of the source's session that a logged statement depends on.
+pub(super) struct SourceSession {
+    /// The `SET` statements that recreate its variables.
+    pub(super) settings: Vec<String>,
+    /// Its account, if the statement refers to the current user.
+    pub(super) invoker: Option<String>,
+    /// With `binlog_alter_two_phase`, MariaDB also logs the start and the rollback of an ALTER. Only its commit is applied.
+    pub(super) is_uncommitted: bool,
+}
+
+/// Reads a logged statement's status variables. None if the event is truncated.
 pub(super) fn session(
     query: &QueryEvent<'_>,
     second: u32,
     flavour: Flavour,
-) -> Option<(String, Option<String>)> {
+) -> Option<SourceSession> {
+    const START_ALTER: u64 = 2;
+    const COMMIT_ALTER: u64 = 4;
+    const ROLLBACK_ALTER: u64 = 8;
     // Start from these variables' defaults: the binlog omits them when they have their default values.
     let mut set = vec![String::from(
         "auto_increment_increment = 1, auto_increment_offset = 1, lc_time_names = 0",
@@ -48,9 +60,11 @@ pub(super) fn session(
         // Clear `character_set_collations`, which older sources lack, so that their new tables get the same collation as their
         // existing ones.
         set[0] += " /*M!110201 , character_set_collations = '' */";
+        // The source's session had it, or the statement would have failed there.
+        set[0] += ", system_versioning_alter_history = KEEP";
     }
     let mut fields = Fields(query.status_vars_raw());
-    let (mut micros, mut invoker) = (0, None);
+    let (mut settings, mut micros, mut invoker, mut phase) = (Vec::new(), 0, None, 0);
     while let Some(key) = fields.number(1) {
         let mut numbers = |bytes, names: &[&str]| {
             for name in names {
@@ -62,14 +76,15 @@ pub(super) fn session(
             0 => set.push(switches(fields.number(4)?, flavour)),
             1 => numbers(8, &["sql_mode"])?,
             3 => numbers(2, &["auto_increment_increment", "auto_increment_offset"])?,
-            4 => numbers(
-                2,
-                &[
-                    "character_set_client",
-                    "collation_connection",
-                    "collation_server",
-                ],
-            )?,
+            // The client's character set is logged as a collation, and MariaDB 11 takes only some of those for it.
+            4 => {
+                let (client, connection) = (fields.number(2)?, fields.number(2)?);
+                settings.push(format!("SET collation_connection = {client}"));
+                set.push(format!(
+                    "character_set_client = @@character_set_connection, collation_connection = {connection}, collation_server = {}",
+                    fields.number(2)?
+                ));
+            }
             5 => set.push(format!(
                 "time_zone = {}",
                 quoted(&String::from_utf8_lossy(fields.counted(1)?))
@@ -83,6 +98,12 @@ pub(super) fn session(
             6 => _ = fields.counted(1)?,
             9 | 17 | 129 => _ = fields.bytes(8)?,
             12 => pass_databases(&mut fields)?,
+            130 => {
+                phase = fields.number(1)?;
+                if phase & (COMMIT_ALTER | ROLLBACK_ALTER) != 0 {
+                    let _number_of_start = fields.bytes(8)?;
+                }
+            }
             131 => set.push(collations(&mut fields)?),
             // An unknown status variable ends the list, as it does for the servers: newer variables come last.
             _ => break,
@@ -95,10 +116,12 @@ pub(super) fn session(
     }
     let set = set.join(", ");
     // The servers parse `timestamp` as a float and truncate it, so append a quarter of a microsecond to preserve the last digit.
-    Some((
-        format!("SET {set}, timestamp = {second}.{micros:06}25"),
+    settings.push(format!("SET {set}, timestamp = {second}.{micros:06}25"));
+    Some(SourceSession {
+        settings,
         invoker,
-    ))
+        is_uncommitted: phase & (START_ALTER | ROLLBACK_ALTER) != 0,
+    })
 }
 
 /// An account as SQL names it. A role of MariaDB has no host.
@@ -139,10 +162,16 @@ fn pass_databases(fields: &mut Fields<'_>) -> Option<()> {
 
 /// Parses a logged `character_set_collations` (MariaDB 11.2 and later): each character set's default collation.
 fn collations(fields: &mut Fields<'_>) -> Option<String> {
-    let pairs = (0..fields.number(1)?)
-        .map(|_| Some(format!("{}={}", fields.number(2)?, fields.number(2)?)));
-    let pairs: Vec<String> = pairs.collect::<Option<_>>()?;
-    Some(format!("character_set_collations = '{}'", pairs.join(",")))
+    let mut ids = String::from("0");
+    for _ in 0..fields.number(1)? {
+        let _character_set = fields.number(2)?;
+        ids += &format!(",{}", fields.number(2)?);
+    }
+    // The log has ids, and the variable takes only names.
+    Some(format!(
+        "character_set_collations = (SELECT IFNULL(GROUP_CONCAT(character_set_name, '=', full_collation_name), '') \
+         FROM information_schema.collation_character_set_applicability WHERE id IN ({ids}))"
+    ))
 }
 
 pub(super) fn insert_id(mut fields: Fields<'_>) -> Option<String> {
@@ -245,7 +274,7 @@ mod tests {
         #[test]
         fn rubbish_gives_one_statement_or_none(bytes in prop::collection::vec(prop_oneof![0..18_u8, any::<u8>()], 0..60)) {
             let query = QueryEvent::new(&bytes[..], &b""[..]);
-            let made = [session(&query, 1, Flavour::Mariadb).map(|it| it.0), decimal(Fields(&bytes))];
+            let made = [session(&query, 1, Flavour::Mariadb).map(|it| it.settings.concat()), decimal(Fields(&bytes))];
             prop_assert!(made.iter().flatten().all(|sql| !sql.contains(';')));
         }
     }

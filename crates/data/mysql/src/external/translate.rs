@@ -45,21 +45,30 @@ const NEEDS_NO_DATABASE: u16 = 8;
 const STANDS_ALONE: u64 = 1;
 /// Target size of the row events in one `BINLOG` statement, far below any `max_allowed_packet` in use.
 const ROWS_BYTES_MAX: usize = 256 << 10;
+/// The errors of a shutdown, a broken connection, a KILL and a timeout. They could have come at any point of a statement.
+const INTERRUPTIONS: [u16; 9] = [1053, 1158, 1159, 1160, 1161, 1317, 1927, 1969, 3024];
 /// Prefixes of the housekeeping statements that RDS runs on its own tables.
 const HOUSEKEEPING: [&str; 3] = [
     "INSERT INTO mysql.rds_",
     "DELETE FROM mysql.rds_",
     "UPDATE mysql.rds_",
 ];
+/// The tables of the schema `mysql` that hold accounts, rights and routines. Their layout depends on the version.
+const DEFINITIONS: &str = "user global_priv db tables_priv columns_priv procs_priv proxies_priv roles_mapping global_grants \
+    role_edges default_roles proc";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step {
     /// A transaction from the external source's binlog begins.
     Begin,
     Run(Vec<u8>),
+    /// A statement that has failed half way at the source, with this error. It must do the same here.
+    RunFailing(Vec<u8>, u16),
     /// The next replicated statement commits implicitly, so after a crash it would be unknown whether it ran. Holds the statement's
     /// first words.
     Doubt(String),
+    /// The transaction has changed a table outside InnoDB. MySQL refuses that after changes to other tables, so it commits alone.
+    Nontransactional,
     /// The replicated transaction is complete. Holds the source's binlog position after it.
     Commit(Place),
     /// The source has sent all of its binlog, up to this position.
@@ -77,6 +86,8 @@ pub(super) struct Translator {
     /// Whether the current binlog transaction continues until an event ends it. Otherwise it is a single statement.
     is_open: bool,
     skips: bool,
+    /// Whether this server will replace the source, and so must have its accounts.
+    is_green: bool,
     /// The binlog's table map events for the current statement. `left_out` has the ids of the statement's tables that are not
     /// replicated.
     tables: Vec<u8>,
@@ -88,7 +99,7 @@ pub(super) struct Translator {
 
 impl Translator {
     /// Creates a translator that starts at the binlog position `place`. With `skips` it skips the first transaction.
-    pub(super) fn new(flavour: Flavour, place: Place, skips: bool) -> Translator {
+    pub(super) fn new(flavour: Flavour, place: Place, skips: bool, is_green: bool) -> Translator {
         Translator {
             flavour,
             read_to: place.position,
@@ -97,6 +108,7 @@ impl Translator {
             is_begun: false,
             is_open: false,
             skips,
+            is_green,
             tables: Vec::new(),
             left_out: Vec::new(),
             rows: Vec::new(),
@@ -134,7 +146,7 @@ impl Translator {
             kind::USER_VAR => whole(statement::variable(fields))?
                 .into_iter()
                 .for_each(|sql| self.run(sql)),
-            kind::TABLE_MAP => whole(self.map_table(event))?,
+            kind::TABLE_MAP => self.map_table(event)?,
             other if kind::ROWS.contains(&other) => whole(self.add_rows(event))?,
             other => {
                 return Err(unsupported(&format!(
@@ -230,6 +242,7 @@ impl Translator {
         if sql == b"BEGIN" || begins(sql, &["XA START"]) {
             (self.is_begun, self.is_open) = (true, true);
         } else if sql == b"COMMIT" {
+            self.steps.push(Step::Nontransactional);
             self.is_open = false;
         } else if sql == b"ROLLBACK" {
             self.run(sql);
@@ -246,9 +259,13 @@ impl Translator {
     fn run_statement(&mut self, event: &Event, query: &QueryEvent<'_>) -> Result<(), Halt> {
         let header = event.header();
         let sql = query.query_raw();
-        if query.error_code() != 0 {
+        let session = whole(statement::session(query, header.timestamp(), self.flavour))?;
+        if session.is_uncommitted {
+            return Ok(());
+        }
+        if INTERRUPTIONS.contains(&query.error_code()) {
             let why = format!(
-                "A statement failed half way at the source: {}",
+                "A statement was interrupted half way at the source: {}",
                 first_words(query)
             );
             return Err(Halt::Lasting(query.error_code(), why));
@@ -261,29 +278,46 @@ impl Translator {
             self.run("SET character_set_client = utf8mb4");
             self.run(format!("USE {}", identifier(&query.schema())));
         }
-        let (session, invoker) =
-            whole(statement::session(query, header.timestamp(), self.flavour))?;
-        self.run(session);
-        match invoker {
-            Some(invoker) => on_behalf_of(&invoker, sql, self.flavour)
-                .into_iter()
-                .for_each(|sql| self.run(sql)),
-            None => self.run(sql),
+        session.settings.into_iter().for_each(|sql| self.run(sql));
+        // As on a replica. Without it, MariaDB's EXCHANGE PARTITION waits for its own locks.
+        if !self.is_open {
+            self.run("SET autocommit = 1");
+        }
+        // MariaDB also logs the missing tables of a DROP that has failed, and no error.
+        if self.flavour == Flavour::Mariadb && begins(sql, &["DROP TABLE", "DROP SEQUENCE"]) {
+            self.run("SET sql_if_exists = 1");
+        }
+        let mut statements = match session.invoker {
+            Some(invoker) => on_behalf_of(&invoker, sql, self.flavour),
+            None => vec![sql.to_vec()],
+        };
+        if let code @ 1.. = query.error_code() {
+            self.steps
+                .push(Step::RunFailing(statements.remove(0), code));
+        }
+        statements.into_iter().for_each(|sql| self.run(sql));
+        if !self.is_open {
+            self.run("SET autocommit = 0");
         }
         Ok(())
     }
 
-    fn map_table(&mut self, event: &Event) -> Option<()> {
+    fn map_table(&mut self, event: &Event) -> Result<(), Halt> {
         let mut fields = Fields(event.data());
-        let table = fields.number(TABLE_ID_BYTES as u64)?;
-        let _flags = fields.number(2)?;
-        // Skip row changes to tables of the `mysql` schema: the external source and this server each keep their own.
-        if fields.counted(1)? == b"mysql" {
-            self.left_out.push(table);
-        } else {
+        let table = whole(fields.number(TABLE_ID_BYTES as u64))?;
+        let _flags = fields.number(2);
+        if whole(fields.counted(1))? != b"mysql" {
             self.tables.extend(encode(event, &[]));
+            return Ok(());
         }
-        Some(())
+        let _terminator = fields.bytes(1);
+        let name = String::from_utf8_lossy(whole(fields.counted(1))?);
+        if self.is_green && DEFINITIONS.split(' ').any(|it| it == name) {
+            return Err(unsupported(&format!("a direct write to mysql.{name}")));
+        }
+        // Skip row changes to tables of the `mysql` schema: the external source and this server each keep their own.
+        self.left_out.push(table);
+        Ok(())
     }
 
     fn add_rows(&mut self, event: &Event) -> Option<()> {

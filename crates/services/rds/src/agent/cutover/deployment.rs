@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn, retry};
@@ -19,6 +19,8 @@ const STEP_EVERY: Duration = Duration::from_millis(500);
 const FOLLOW_EVERY: Duration = Duration::from_secs(3);
 /// The longest that clients wait before a switchover is canceled.
 const CLOSED_MS_MAX: u64 = 10_000;
+/// A switchover outlasts a failover of the green side, but is canceled if that side does not replicate for longer.
+const GREEN_TROUBLE_MAX: Duration = Duration::from_secs(15);
 const SCAN_SAMPLE_MS: u64 = 2_000;
 const SENTENCES_MAX: usize = 10;
 
@@ -50,7 +52,7 @@ impl Task {
         let cancels =
             self.duty.is_blue && matches!(self.duty.stage, Stage::Comparing(_) | Stage::Closed(..));
         loop {
-            let began = std::time::Instant::now();
+            let began = Instant::now();
             let trouble = self.step().await.unwrap_or_else(|error| {
                 Some(format!("{}.", error.to_string().trim_end_matches('.')))
             });
@@ -181,7 +183,10 @@ impl Task {
                 self.enter(Stage::Copying(server.barrier().await?)).await
             }
             Stage::Following => Ok(summary(server.obstacles(master).await?)),
-            Stage::Comparing(_) => self.compare(blue, &sides).await,
+            Stage::Comparing(_) => tokio::select! {
+                trouble = self.compare(blue, &sides) => trouble,
+                trouble = self.lasting_trouble_of_green() => Ok(Some(trouble?)),
+            },
             Stage::Closed(..) => self.hand_over(blue, &sides).await,
             _ => Ok(None),
         }
@@ -220,6 +225,19 @@ impl Task {
             self.writer.epoch,
         ))
         .await
+    }
+
+    /// Waits until the green side has not been replicating for a while, and returns why. It would not catch up.
+    async fn lasting_trouble_of_green(&self) -> Result<String, CatalogError> {
+        let mut replicated_at = Instant::now();
+        loop {
+            match self.pair()?.and_then(|it| it.stored.record.green.trouble) {
+                None => replicated_at = Instant::now(),
+                Some(why) if replicated_at.elapsed() > GREEN_TROUBLE_MAX => return Ok(why),
+                Some(_) => {}
+            }
+            sleep(STEP_EVERY).await;
+        }
     }
 
     /// Adds the time that the blue/green comparison spends scanning tables to the deployment's record, by sampling. Returns only on
