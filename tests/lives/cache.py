@@ -109,6 +109,10 @@ class CacheLife(Life):
         except self.ERRORS:
             self.session = None
             raise
+        except AttributeError as error:
+            # redis-py's way to fail when it is redirected to a node that it does not know yet.
+            self.session = None
+            raise redis.ConnectionError(error) from error
 
     def kill_zone(self, zone):
         # Replication is asynchronous, so the writes since the last check may be lost.
