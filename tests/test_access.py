@@ -107,6 +107,11 @@ def test_rds_judges_settings_sources_and_stray_members(region):
 
 def test_a_deployment_is_no_detour_to_its_databases(region, rds):
     source = rds.create("guarded", Engine="mariadb", Tags=[{"Key": "stage", "Value": "prod"}])["DBInstanceArn"]
+    large = {"StringLike": {"rds:DatabaseClass": "db.r*"}}
+    for statement in (deny("rds:CreateDBInstanceReadReplica"), deny("rds:CreateDB*", "*", large)):
+        create = User(region, allow("rds:*"), statement).api("rds").create_blue_green_deployment
+        asked = {"BlueGreenDeploymentName": "next", "Source": source, "TargetDBInstanceClass": "db.r6g.large"}
+        assert "CreateDBInstanceReadReplica" in denied(create, **asked)
     own = deployment_in(rds.api.create_blue_green_deployment(BlueGreenDeploymentName="next", Source=source))
     green = settled(rds.api, own, "AVAILABLE")["Target"]
     by_tag = deny("rds:*", "*", {"StringEquals": {"aws:ResourceTag/stage": "prod"}})

@@ -88,6 +88,28 @@ def test_leading_keys_hold_on_every_way(region, admin):
     assert "Item" not in admin.get_item(TableName="orders", Key={"pk": {"S": user.name}}, ConsistentRead=True)
 
 
+def test_an_allowed_key_admits_no_other_of_the_same_request(region):
+    own = {"ForAnyValue:StringEquals": {"dynamodb:LeadingKeys": ["ann", "amy"]}}
+    api = User(region, allow("dynamodb:*", ORDERS, own)).api("dynamodb")
+
+    def ways(second):
+        both = [{"pk": {"S": name}} for name in ("ann", second)]
+        return [
+            (
+                api.execute_statement,
+                {"Statement": "select * from orders where pk in [?, ?]", "Parameters": [it["pk"] for it in both]},
+            ),
+            (api.execute_statement, {"Statement": f"select * from orders where pk = 'ann' or pk = '{second}'"}),
+            (api.batch_get_item, {"RequestItems": {"orders": {"Keys": both}}}),
+            (api.batch_write_item, {"RequestItems": {"orders": [{"DeleteRequest": {"Key": key}} for key in both]}}),
+        ]
+
+    for call, arguments in ways("amy"):
+        call(**arguments)
+    for call, arguments in ways("bob"):
+        denied(call, **arguments)
+
+
 def test_other_attributes_are_neither_read_nor_written(region):
     narrow = {
         "ForAllValues:StringEquals": {"dynamodb:Attributes": ["pk", "note"]},

@@ -81,6 +81,24 @@ def test_a_managed_secret_has_its_databases_tags_and_shows_its_key(region):
     assert cluster["MasterUserSecret"]["SecretStatus"] == "impaired"
 
 
+def test_a_deny_on_a_secret_stops_the_rotation_of_its_password(region):
+    client(region).create_db_cluster(DBClusterIdentifier="rotated", **MANAGED, Tags=BLUE)
+    modify = User(region, allow("rds:*"), deny("secretsmanager:*", "*", OF_BLUE)).api("rds").modify_db_cluster
+    asked = {"DBClusterIdentifier": "Rotated", "ApplyImmediately": True}
+    assert "RotateSecret" in denied(modify, **asked, RotateMasterUserPassword=True)
+
+
+def test_a_stacks_role_is_a_condition_key(region):
+    roles = [arn("iam", f"role/{name}") for name in ("deploy", "admin")]
+    only = {"StringEquals": {"cloudformation:RoleArn": roles[0]}}
+    user = User(region, allow("cloudformation:CreateStack", "*", only), allow("iam:PassRole kms:*"))
+    create = user.api("cloudformation").create_stack
+    stack = {"StackName": "narrow", "TemplateBody": json.dumps({"Resources": {"Key": {"Type": "AWS::KMS::Key"}}})}
+    denied(create, **stack)
+    denied(create, **stack, RoleARN=roles[1])
+    create(**stack, RoleARN=roles[0])
+
+
 def test_a_step_needs_an_allow_only_in_strict_mode(region, make_region):
     def create(where, *more):
         return User(where, allow("rds:*"), *more).api("rds").create_db_cluster
@@ -142,6 +160,9 @@ def test_a_console_session_does_not_return_with_its_key(region):
 @pytest.mark.parametrize(
     ("name", "allowed", "refused"),
     [
+        ("AmazonDynamoDBFullAccess_v2", "dynamodb:DeleteTable", "cloudwatch:DeleteAlarms"),
+        ("AmazonDynamoDBReadOnlyAccess", "tag:GetResources", "dynamodb:GetRecords"),
+        ("job-function/DatabaseAdministrator", "pi:GetResourceMetrics", "iam:CreateUser"),
         ("AmazonRDSDataFullAccess", "rds-data:ExecuteStatement", "secretsmanager:GetSecretValue"),
         ("AWSKeyManagementServicePowerUser", "kms:CreateKey", "kms:Decrypt"),
         ("PowerUserAccess", "rds:DeleteDBInstance", "iam:CreateUser"),

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from harness.access import User, allow, arn, denied
+from harness.access import ACCOUNT, User, allow, arn, denied, holder, policy
 from harness.aws import client, error_of
 from harness.dynamodb import make_table
 from harness.poll import until
@@ -71,6 +71,22 @@ def test_no_record_holds_a_secret(region, rds):
         assert shown in text
     for secret in (MARKER, user.secret, keys["SecretAccessKey"], keys["SessionToken"]):
         assert secret not in text
+
+
+def test_records_name_who_acted_under_a_role_and_who_got_a_grant(region):
+    iam, grantee = client(region, "iam"), User(region).arn
+    trust = policy(allow("sts:AssumeRole sts:SetSourceIdentity", None, Principal={"AWS": ACCOUNT}))
+    role = iam.create_role(RoleName="shared", AssumeRolePolicyDocument=trust)["Role"]["Arn"]
+    iam.put_role_policy(RoleName="shared", PolicyName="keys", PolicyDocument=policy(allow("kms:*")))
+    session = client(region, "sts").assume_role(RoleArn=role, RoleSessionName="any", SourceIdentity="on-call")
+    kms = holder(region, session["Credentials"])("kms")
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    grant = kms.create_grant(KeyId=key, GranteePrincipal=grantee, Operations=["Decrypt"])["GrantId"]
+    granted, created = events(region, AccessKeyId=session["Credentials"]["AccessKeyId"])
+    assert granted["userIdentity"]["sessionContext"]["sourceIdentity"] == "on-call"
+    assert granted["requestParameters"]["granteePrincipal"] == grantee
+    assert granted["responseElements"] == {"grantId": grant}
+    assert created["responseElements"]["keyMetadata"]["arn"] == key
 
 
 def test_a_clients_text_does_not_steer_the_terminal(region):

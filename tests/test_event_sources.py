@@ -121,6 +121,19 @@ def test_a_mapping_needs_the_permission_to_read_its_stream(region):
     assert "dynamodb:GetRecords" in denied(create, EventSourceArn=stream_with(region, "secret"), FunctionName="mine")
 
 
+def test_a_mapping_is_authorized_by_its_function_before_and_after_a_change(region):
+    own = {"ArnLike": {"lambda:FunctionArn": arn("lambda", "function:shop-*")}}
+    api = User(region, allow("lambda:*Mapping", "*", own), allow("dynamodb:* lambda:InvokeFunction")).api("lambda")
+    source = {"EventSourceArn": stream_with(region, "narrowed"), "StartingPosition": "LATEST", "Enabled": False}
+    denied(api.create_event_source_mapping, **source, FunctionName="other")
+    mine = api.create_event_source_mapping(**source, FunctionName="shop-mail")["UUID"]
+    denied(api.update_event_source_mapping, UUID=mine, FunctionName="other")
+    theirs = client(region, "lambda").create_event_source_mapping(**source, FunctionName="other")["UUID"]
+    denied(api.update_event_source_mapping, UUID=theirs, FunctionName="shop-post")
+    denied(api.delete_event_source_mapping, UUID=theirs)
+    api.delete_event_source_mapping(UUID=mine)
+
+
 def test_each_keys_records_come_in_order_through_splits_and_kills(region):
     stream, seen, rounds = stream_with(region, "ordered"), {}, 6
     api, keys = dynamodb(region), [f"k{n}" for n in range(40)]

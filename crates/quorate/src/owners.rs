@@ -98,7 +98,7 @@ impl LinkedOwners {
 }
 
 impl Owners for LinkedOwners {
-    fn complete<'a>(&'a self, from: &'a RegionName, need: Need) -> Needs<'a> {
+    fn complete<'a>(&'a self, from: &'a RegionName, mut need: Need) -> Needs<'a> {
         Box::pin(async move {
             let (catalog, links) = self
                 .regions
@@ -106,7 +106,15 @@ impl Owners for LinkedOwners {
                 .ok_or_else(|| unavailable(format!("This gateway does not serve {from}.")))?;
             match need.resource.parse::<Arn>() {
                 Ok(arn) if arn.service == "secretsmanager" => {
-                    secret_needs(catalog, from, &arn).await
+                    let reading = secret_needs(catalog, from, &arn).await?;
+                    if need.lookup == Some(Lookup::Data) {
+                        return Ok(reading);
+                    }
+                    // The first permission is that on the secret itself, with its tags.
+                    need.keys
+                        .extend(reading.into_iter().take(1).flat_map(|it| it.keys));
+                    need.lookup = None;
+                    Ok(vec![need])
                 }
                 Ok(arn) if arn.region != *from => {
                     self.ask(Neighbour::new(links, &arn.region), need).await

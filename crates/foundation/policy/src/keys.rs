@@ -87,3 +87,19 @@ keys! {
         RequestContextProviders
     }
 }
+
+/// The keys that Quorate supplies of a service whose other operations are forwarded. A policy may name any other key of it.
+macro_rules! some_keys {
+    ($($module:ident { $($key:ident)* })*) => {$(
+        #[doc = concat!("The supplied keys of `", stringify!($module), "`.")]
+        #[allow(non_upper_case_globals, missing_docs, reason = "these are AWS's names")]
+        pub mod $module {
+            $(pub const $key: super::ConditionKey = super::ConditionKey(concat!(stringify!($module), ":", stringify!($key)));)*
+        }
+    )*};
+}
+
+some_keys! {
+    cloudformation { ChangeSetName RoleArn TemplateUrl }
+    lambda { FunctionArn }
+}

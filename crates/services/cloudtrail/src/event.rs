@@ -126,6 +126,13 @@ impl Event {
                     "sessionContext": { "sessionIssuer": { "type": "Role", "arn": arn, "userName": arn.rsplit('/').next() } },
                 }),
             };
+            if let Some((_, source)) = permissions
+                .keys
+                .iter()
+                .find(|(key, _)| key == "aws:SourceIdentity")
+            {
+                who["sessionContext"]["sourceIdentity"] = json!(source);
+            }
             who["principalId"] = json!(permissions.id);
             who["arn"] = json!(permissions.arn);
             who["accountId"] = json!(permissions.account);
@@ -184,20 +191,25 @@ impl Event {
         self.failed(error.code)
     }
 
-    /// Records the service's response. Of a success only the id of a new key is kept, and of an error only its code.
+    /// Records the service's response. Of a success only the id of a new key or grant is kept, and of an error only its code.
     #[must_use]
     pub fn answered(mut self, status: StatusCode, headers: &http::HeaderMap, body: &[u8]) -> Event {
         let text = String::from_utf8_lossy(&body[..body.len().min(4_096)]);
         let between = |open: &str, close: char| text.split_once(open)?.1.split(close).next();
         if status.as_u16() < 400 {
             let name = self.body["eventName"].as_str();
-            let holder = match name {
-                Some("CreateAccessKey") => "accessKey",
-                Some("AssumeRole" | "GetSessionToken") => "credentials",
+            let access_key = || json!({ "accessKeyId": between("<AccessKeyId>", '<') });
+            let parsed = || serde_json::from_slice::<Value>(body).unwrap_or_default();
+            self.body["responseElements"] = match name {
+                Some("CreateAccessKey") => json!({ "accessKey": access_key() }),
+                Some("AssumeRole" | "GetSessionToken") => json!({ "credentials": access_key() }),
+                Some("CreateGrant") => json!({ "grantId": parsed()["GrantId"] }),
+                Some("CreateKey") => {
+                    let key = &parsed()["KeyMetadata"];
+                    json!({ "keyMetadata": { "keyId": key["KeyId"], "arn": key["Arn"] } })
+                }
                 _ => return self,
             };
-            self.body["responseElements"] =
-                json!({ holder: { "accessKeyId": between("<AccessKeyId>", '<') } });
             return self;
         }
         let in_header = headers

@@ -4,7 +4,7 @@ use quorate_control::Stored;
 use quorate_sdk::Client;
 use quorate_templates::value::{fields, is_true, text};
 use quorate_templates::{Change, changes};
-use quorate_wire::access::{Need, pass_role};
+use quorate_wire::access::{Need, keys, pass_role};
 use quorate_wire::frame::{Refusal, require};
 use quorate_wire::model::Operations;
 use quorate_wire::tags::check_tag_map;
@@ -83,7 +83,18 @@ impl Request<'_> {
         };
         let mut needs = vec![
             own.request_tags(self.tags().into_iter().flatten())
-                .with_unknown_service_keys(),
+                .key(
+                    keys::cloudformation::ChangeSetName,
+                    self.input.change_set_name.non_empty(),
+                )
+                .key(
+                    keys::cloudformation::RoleArn,
+                    self.input.role_arn.non_empty(),
+                )
+                .key(
+                    keys::cloudformation::TemplateUrl,
+                    self.input.template_url.non_empty(),
+                ),
         ];
         needs.extend(
             self.input

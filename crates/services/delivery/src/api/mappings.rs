@@ -1,9 +1,11 @@
 //! The operations on Lambda event source mappings, and their permissions.
 
+use std::collections::BTreeSet;
+
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, Stored, Txn};
 use quorate_sdk::{ApiError, Client, new_uuid};
-use quorate_wire::access::{Lookup, Need};
+use quorate_wire::access::{Lookup, Need, keys};
 use quorate_wire::frame::{Pager, Refusal, Reply, TagChange, require};
 use quorate_wire::model::Operations;
 use serde_json::{Value, json};
@@ -94,7 +96,15 @@ impl Request<'_> {
             self.arn(self.uuid()),
         )
         .resource_tags(before.iter().flat_map(|it| &it.tags));
-        let mut needs = self.tags()?.needs(own.with_unknown_service_keys());
+        // An update to another function needs the permission for both.
+        let present = before.as_ref().map(|it| it.function_arn.clone());
+        let functions = BTreeSet::from_iter(present.into_iter().chain(self.function_arn()));
+        let tags = self.tags()?;
+        let of_function = |arn| tags.needs(own.clone().key(keys::lambda::FunctionArn, [arn]));
+        let mut needs = Vec::from_iter(functions.into_iter().flat_map(of_function));
+        if needs.is_empty() {
+            needs = tags.needs(own);
+        }
         if operation == Op::CreateEventSourceMapping
             || (operation == Op::UpdateEventSourceMapping && before.is_some())
         {

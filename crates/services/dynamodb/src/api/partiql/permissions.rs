@@ -12,11 +12,12 @@ use crate::api::partiql::input::{BatchInput, ExecuteInput, TransactionInput, val
 use crate::api::partiql::{batch, select};
 use crate::api::permissions::{Subject, Touched};
 
+/// The permissions of each statement.
 pub(crate) fn needs(
     context: &Context<'_>,
     body: &[u8],
     depth: Depth,
-) -> Result<Vec<Need>, ApiError> {
+) -> Result<Vec<Vec<Need>>, ApiError> {
     let parse = |text: Option<String>, parameters| {
         Statement::parse(&text.unwrap_or_default(), &values(parameters))
     };
@@ -62,7 +63,7 @@ pub(crate) fn needs(
             table: Some(statement.table()),
             index,
         }
-        .need(context, depth, |source, touched| {
+        .needs(context, depth, |source, touched| {
             describe(statement, on_failure.as_deref(), &source.keys, touched);
             Ok(())
         })

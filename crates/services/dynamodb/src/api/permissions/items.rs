@@ -54,17 +54,17 @@ pub(crate) fn needs(
         table: head.table_name.as_deref(),
         index: None,
     };
-    let mut needs = match operation {
-        Op::GetItem => vec![table.need(context, depth, |_, touched| get(read(body)?, touched))?],
+    let of_parts = match operation {
+        Op::GetItem => vec![table.needs(context, depth, |_, touched| get(read(body)?, touched))?],
         Op::PutItem | Op::UpdateItem | Op::DeleteItem => {
-            vec![table.need(context, depth, |_, touched| write(read(body)?, touched))?]
+            vec![table.needs(context, depth, |_, touched| write(read(body)?, touched))?]
         }
         Op::Query | Op::Scan => {
             let subject = Subject {
                 index: head.index_name.as_deref(),
                 ..table
             };
-            vec![subject.need(context, depth, |source, touched| {
+            vec![subject.needs(context, depth, |source, touched| {
                 search(read(body)?, operation == Op::Query, source, touched)
             })?]
         }
@@ -77,11 +77,12 @@ pub(crate) fn needs(
         }
         _ => return tables::needs(context, operation, body),
     };
-    if !(1..=PARTS_MAX).contains(&needs.len()) {
+    if !(1..=PARTS_MAX).contains(&of_parts.len()) {
         return Err(ApiError::validation(format!(
             "{action} must have from 1 to {PARTS_MAX} valid parts"
         )));
     }
+    let mut needs = Vec::from_iter(of_parts.into_iter().flatten());
     for need in needs.iter_mut().filter(|need| !need.keys.is_empty()) {
         let requested = head.return_consumed_capacity.as_deref().unwrap_or("NONE");
         *need = std::mem::take(need).key(
@@ -113,7 +114,7 @@ fn on<'a>(action: &'a str, table: Option<&'a str>) -> Subject<'a> {
     }
 }
 
-/// Yields a batch's tables or a transaction's actions, but at most one more than the limit. So an oversized request is refused
+/// Yields a batch's tables or items, or a transaction's actions, but at most one more than the limit. So an oversized request is refused
 /// without reading it all.
 fn parts<T>(all: Option<impl IntoIterator<Item = T>>) -> impl Iterator<Item = T> {
     all.into_iter().flatten().take(PARTS_MAX + 1)
@@ -223,9 +224,9 @@ fn batch_get(
     context: &Context<'_>,
     input: BatchGetInput,
     depth: Depth,
-) -> Result<Vec<Need>, ApiError> {
+) -> Result<Vec<Vec<Need>>, ApiError> {
     let needs = parts(input.request_items).map(|(table, part)| {
-        on("BatchGetItem", Some(&table)).need(context, depth, |_, touched| {
+        on("BatchGetItem", Some(&table)).needs(context, depth, |_, touched| {
             project(
                 projection(
                     part.projection_expression.as_deref(),
@@ -234,9 +235,7 @@ fn batch_get(
                 )?,
                 touched,
             );
-            touched
-                .items
-                .extend(part.keys.into_iter().flatten().map(|key| key.0));
+            touched.items.extend(parts(part.keys).map(|key| key.0));
             Ok(())
         })
     });
@@ -247,10 +246,10 @@ fn batch_write(
     context: &Context<'_>,
     input: BatchWriteInput,
     depth: Depth,
-) -> Result<Vec<Need>, ApiError> {
+) -> Result<Vec<Vec<Need>>, ApiError> {
     let needs = parts(input.request_items).map(|(table, requests)| {
-        on("BatchWriteItem", Some(&table)).need(context, depth, |_, touched| {
-            let items = requests.into_iter().flat_map(|it| {
+        on("BatchWriteItem", Some(&table)).needs(context, depth, |_, touched| {
+            let items = parts(Some(requests)).flat_map(|it| {
                 [
                     it.put_request.and_then(|put| put.item),
                     it.delete_request.and_then(|delete| delete.key),
@@ -267,11 +266,11 @@ fn transact_get(
     context: &Context<'_>,
     input: TransactGetInput,
     depth: Depth,
-) -> Result<Vec<Need>, ApiError> {
+) -> Result<Vec<Vec<Need>>, ApiError> {
     let gets = parts(input.transact_items).map(|part| part.get.unwrap_or_default());
     gets.map(|mut input| {
         on("GetItem", input.table_name.take().as_deref())
-            .need(context, depth, |_, touched| get(input, touched))
+            .needs(context, depth, |_, touched| get(input, touched))
     })
     .collect()
 }
@@ -280,7 +279,7 @@ fn transact_write(
     context: &Context<'_>,
     input: TransactWriteInput,
     depth: Depth,
-) -> Result<Vec<Need>, ApiError> {
+) -> Result<Vec<Vec<Need>>, ApiError> {
     let all = input.transact_items.into_iter().flatten();
     let all = all.flat_map(|it| {
         [
@@ -296,7 +295,7 @@ fn transact_write(
     writes
         .map(|(action, mut input)| {
             on(action, input.table_name.take().as_deref())
-                .need(context, depth, |_, touched| write(input, touched))
+                .needs(context, depth, |_, touched| write(input, touched))
         })
         .collect()
 }

@@ -1,6 +1,6 @@
 //! The table or index that a request reads or writes, and the condition keys of that access.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use base64::Engine;
@@ -135,52 +135,65 @@ impl Subject<'_> {
         })
     }
 
-    /// Builds the IAM permission that this access to a table or index needs. `describe` collects the values of condition keys, and
-    /// runs only if some policy reads such keys.
-    pub(crate) fn need(
+    /// Builds the IAM permissions that this access to a table or index needs: one for each partition key, so that an allowed key
+    /// admits no other. `describe` collects the values of condition keys, and runs only if some policy reads such keys.
+    pub(crate) fn needs(
         &self,
         context: &Context<'_>,
         depth: Depth,
         describe: impl FnOnce(&Source<'_>, &mut Touched) -> Result<(), ApiError>,
-    ) -> Result<Need, ApiError> {
+    ) -> Result<Vec<Need>, ApiError> {
         let (mut need, route) = self.resolve(context)?;
         let Some(route) = route else {
-            return Ok(need.with_unknown_keys());
+            return Ok(vec![need.with_unknown_keys()]);
         };
         if depth.max(policy_depth(&need)) == Depth::Resources {
-            return Ok(need);
+            return Ok(vec![need]);
         }
         need = need.resource_tags(&route.table.record.tags);
         let Ok(source) = Source::find(&route.table.record, self.index) else {
-            return Ok(need.with_unknown_service_keys());
+            return Ok(vec![need.with_unknown_service_keys()]);
         };
         let mut touched = Touched::default();
         describe(&source, &mut touched)?;
         if touched.is_unknown {
-            return Ok(need.with_unknown_service_keys());
-        }
-        for ((attribute, _), part) in source.keys.hash.iter().zip(KEY_PARTS) {
-            let values = BTreeSet::from_iter(
-                touched
-                    .items
-                    .iter()
-                    .filter_map(|item| key_text(item.get(attribute)?)),
-            );
-            need = need.key(part, &values);
-            if part == KEY_PARTS[0] {
-                need = need.key(keys::dynamodb::LeadingKeys, values);
-            }
+            return Ok(vec![need.with_unknown_service_keys()]);
         }
         if context.operation.contains("Transact") {
             touched.key(keys::dynamodb::EnclosingOperation, context.operation);
         }
-        touched
-            .attributes
-            .extend(touched.items.into_iter().flat_map(Item::into_keys));
         for (key, value) in touched.keys {
             need = need.key(key, [value]);
         }
-        Ok(need.key(keys::dynamodb::Attributes, touched.attributes))
+        // The attributes that the request names in the items of each partition key.
+        let mut partitions = BTreeMap::<Vec<Option<String>>, BTreeSet<String>>::new();
+        for item in touched.items {
+            let parts = source.keys.hash.iter();
+            let key = parts.map(|(attribute, _)| key_text(item.get(attribute)?));
+            partitions
+                .entry(key.collect())
+                .or_default()
+                .extend(item.into_keys());
+        }
+        if partitions.is_empty() {
+            return Ok(vec![
+                need.key(keys::dynamodb::Attributes, touched.attributes),
+            ]);
+        }
+        let of_partition = |(key, attributes): (Vec<Option<String>>, BTreeSet<String>)| {
+            let need = need
+                .clone()
+                .key(keys::dynamodb::LeadingKeys, key.iter().take(1).flatten())
+                .key(
+                    keys::dynamodb::Attributes,
+                    attributes.union(&touched.attributes),
+                );
+            KEY_PARTS
+                .into_iter()
+                .zip(key)
+                .fold(need, |need, (part, value)| need.key(part, value))
+        };
+        Ok(partitions.into_iter().map(of_partition).collect())
     }
 }
 

@@ -87,6 +87,14 @@ impl Facts {
         })
     }
 
+    /// The same, with the class that a request names, if it names one.
+    pub(super) fn with_class(self, class: Option<&str>) -> Facts {
+        Facts {
+            class: class.map(str::to_owned).or(self.class),
+            ..self
+        }
+    }
+
     pub(super) fn add_to(&self, need: Need) -> Need {
         need.key(keys::rds::DatabaseEngine, &self.engine)
             .key(keys::rds::DatabaseName, &self.name)

@@ -15,6 +15,7 @@ use crate::api::model::{Op, member as m};
 use crate::api::proxy::proxies::SECRETS_MAX;
 use crate::api::{Context, Result, invalid, tags};
 use crate::blue_green::{Pair, Side};
+use crate::clusters::model::Cluster;
 use crate::global::GlobalCluster;
 use crate::model::{Following, Instance};
 use crate::proxies::Proxy;
@@ -92,6 +93,8 @@ pub(crate) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
     gathered.add_deny_only().await?;
     gathered.add_proxy_parts().await?;
     gathered.add_sides().await?;
+    gathered.add_green_side()?;
+    gathered.add_rotation().await?;
     gathered.add_keys_and_secret()?;
     gathered.finish()
 }
@@ -384,6 +387,75 @@ impl Gathered<'_> {
         self.own[first..]
             .iter_mut()
             .for_each(|need| need.demand = Demand::NoDeny);
+        Ok(())
+    }
+
+    /// Adds the creations that a new blue/green deployment makes. Source: "Authorizing access to blue/green deployment operations"
+    /// in the RDS and Aurora guides.
+    fn add_green_side(&mut self) -> Result<()> {
+        let (params, view) = (&self.context.params, self.context.catalog().view());
+        let Some(source) = params
+            .text(m::Source)
+            .filter(|_| self.action == Op::CreateBlueGreenDeployment)
+        else {
+            return Ok(());
+        };
+        let source = self.locate(Kind::Db, source)?;
+        let creations = match kind_and_id(&source) {
+            Some((Kind::Db, id)) => {
+                vec![(Op::CreateDBInstanceReadReplica, Kind::Db, id.to_owned())]
+            }
+            Some((Kind::Cluster, id)) => {
+                let members = view
+                    .read::<Cluster>(id)?
+                    .into_iter()
+                    .flat_map(|it| it.record.members.into_keys());
+                let instances = members.map(|name| (Op::CreateDBInstance, Kind::Db, name));
+                Vec::from_iter(instances.chain([(
+                    Op::CreateDBCluster,
+                    Kind::Cluster,
+                    id.to_owned(),
+                )]))
+            }
+            _ => Vec::new(),
+        };
+        for (action, kind, id) in creations {
+            let Some(blue) = Resource::find(view, kind, &id)? else {
+                continue;
+            };
+            let facts = blue.facts.with_class(params.text(m::TargetDBInstanceClass));
+            for name in [format!("{id}-green-*"), id] {
+                let need = on(action, &self.here(format!("{}:{name}", kind.word())));
+                let need = facts.add_to(with_tags(need, kind, &blue.tags));
+                self.steps
+                    .push(need.via("rds").demanding(Demand::AllowIfStrict));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the rotation of a managed master password's secret.
+    async fn add_rotation(&mut self) -> Result<()> {
+        let context = self.context;
+        let (kind, member) = match self.action {
+            Op::ModifyDBInstance => (Kind::Db, m::DBInstanceIdentifier),
+            Op::ModifyDBCluster => (Kind::Cluster, m::DBClusterIdentifier),
+            _ => return Ok(()),
+        };
+        if !context.params.flag(m::RotateMasterUserPassword)? {
+            return Ok(());
+        }
+        let arn = self.locate(kind, context.params.text(member).unwrap_or_default())?;
+        let (kind, id) = kind_and_id(&arn).unwrap_or((kind, ""));
+        let resource = Resource::find(context.catalog().current_view().await?, kind, id)?;
+        self.steps
+            .extend(resource.and_then(|it| it.secret).map(|id| {
+                let secret = quorate_secrets::arn(&context.region.name, context.account, &id);
+                Need::new("secretsmanager:RotateSecret", secret)
+                    .via("rds")
+                    .demanding(Demand::AllowIfStrict)
+                    .looked_up(Lookup::Resource)
+            }));
         Ok(())
     }
 

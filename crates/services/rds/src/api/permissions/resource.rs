@@ -20,6 +20,8 @@ pub(super) const VIA: Via<'static> = Via {
 pub(super) struct Resource {
     pub(super) tags: Vec<Tag>,
     pub(super) facts: Facts,
+    /// The id of the secret that has its master password.
+    pub(super) secret: Option<String>,
     key: Option<String>,
 }
 
@@ -28,6 +30,7 @@ impl Resource {
         Resource {
             tags,
             facts: Facts::of_instance(settings),
+            secret: settings.master_secret.clone(),
             key: settings.recorded.key.clone(),
         }
     }
@@ -36,6 +39,7 @@ impl Resource {
         Resource {
             tags,
             facts: Facts::of_cluster(settings),
+            secret: settings.master_secret.clone(),
             key: settings.recorded.key.clone(),
         }
     }
