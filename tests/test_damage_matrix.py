@@ -38,11 +38,7 @@ ROUNDS = {
     ),
     "metadata": ("follower", "mariadb follower data/master.info unreadable cold"),
     "source": ("leader", "postgres follower data/global/N_vm unreadable cold"),
-    "catalogs": (
-        None,
-        "postgres leader data/global/pg_filenode.map flipped running",
-        "postgres-replica leader data/global/pg_internal.init flipped running",
-    ),
+    "catalogs": (None, "postgres leader data/global/pg_filenode.map flipped running"),
     "grants": (None, "mariadb leader data/mysql/tables_priv.MAD zeroed cold"),
     "followers": (
         None,

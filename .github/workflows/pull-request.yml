@@ -16,7 +16,7 @@ jobs:
     timeout-minutes: 90
     # The tests need Debian's engines, FUSE and namespaces. The init process reaps the engines that they kill.
     container:
-      image: rust:1-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --volume /var/lib/containers --volume /tmp --volume /var/tmp
     env:
       CARGO_INCREMENTAL: "0"
@@ -33,6 +33,9 @@ jobs:
           path: /var/cache/quorate-ci
           key: history-${{ github.run_id }}
           restore-keys: history-
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: git config --global safe.directory "$PWD" && rustup component add clippy rustfmt
       - run: make test
       - run: make check

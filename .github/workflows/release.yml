@@ -22,7 +22,7 @@ jobs:
       - name: Build on Debian
         run: |
           docker run --rm --privileged --env BUILDAH_ISOLATION=chroot --volume /var/lib/containers \
-            --volume "$PWD:/source" --workdir /source rust:1-bookworm sh -ec '
+            --volume "$PWD:/source" --workdir /source rust:1.100-bookworm sh -ec '
               mount -t binfmt_misc binfmt_misc /proc/sys/fs/binfmt_misc
               git config --global safe.directory /source
               rustup target add aarch64-unknown-linux-gnu

@@ -13,7 +13,7 @@ use http::{HeaderMap, HeaderValue, Method, Request};
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use rand::Rng;
+use rand::RngExt;
 use serde_json::json;
 use tokio::net::TcpStream;
 

@@ -139,11 +139,7 @@ fn connector(root_pem: &str) -> anyhow::Result<TlsConnector> {
     for root in CertificateDer::pem_slice_iter(root_pem.as_bytes()) {
         roots.add(root?)?;
     }
-    let builder = rustls::ClientConfig::builder_with_provider(Arc::new(
-        rustls::crypto::ring::default_provider(),
-    ));
-    let mut config = builder
-        .with_safe_default_protocol_versions()?
+    let mut config = quorate_tls::client()
         .with_root_certificates(roots)
         .with_no_client_auth();
     // Disable TLS resumption: sessions are cached by address, and a host has many engines.

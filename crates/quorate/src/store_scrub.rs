@@ -168,9 +168,9 @@ impl StoreScrubs {
         }
     }
 
-    async fn keep_scrubbing(&self, every: Duration) -> std::convert::Infallible {
+    async fn keep_scrubbing(&self, every: Duration) -> ! {
         if every.is_zero() {
-            return std::future::pending().await;
+            std::future::pending::<()>().await;
         }
         tokio::time::sleep(every.min(FIRST_SCRUB_AFTER)).await;
         loop {

@@ -8,7 +8,7 @@ use serde::Serialize;
 pub(crate) fn print_table<const N: usize>(header: [&str; N], rows: Vec<[String; N]>) {
     let mut table = Table::new();
     table
-        .load_preset(NOTHING)
+        .load_style(NOTHING)
         .set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(header);
     for row in rows {

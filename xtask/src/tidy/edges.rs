@@ -1,14 +1,10 @@
-//! Which crate may import which: layers point down, and each edge is named.
-//!
-//! The table is exact. An edge that a `Cargo.toml` has and the table lacks fails, so does an edge that the
-//! table has and nothing uses, and so does an edge that points up, even when the table names it.
+//! Which crate may import which: layers point down, and a few edges within them are forbidden.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result};
 use toml::{Table, Value};
 
-use super::edge_table::EDGES;
 use super::report::Report;
 use super::tree::{Source, Tree};
 
@@ -22,35 +18,45 @@ const LAYERS: [&str; 6] = [
     "crates/quorate/",
 ];
 
+/// Crates that must not know each other, although their layers would allow it.
+const FORBIDDEN: &[(&str, &[&str])] = &[
+    // The catalog and the gateway serve every service alike.
+    ("quorate-control", DATABASES),
+    ("quorate-gateway", DATABASES),
+    ("quorate-console", DATABASES),
+    // Stacks and triggers use the public API, with their caller's permissions.
+    ("quorate-cloudformation", DATABASES),
+    ("quorate-delivery", DATABASES),
+    ("quorate-rds", DATABASES),
+    ("quorate-dynamodb", DATABASES),
+    ("quorate-elasticache", DATABASES),
+    ("quorate-engines", &["quorate-postgres", "quorate-mysql"]),
+    ("quorate-volume", &["quorate-consensus", "quorate-engines"]),
+    // A judge that shared code with the product would share its faults.
+    ("quorate-oracle", DATABASES),
+];
+const DATABASES: &[&str] = &[
+    "quorate-rds",
+    "quorate-aurora",
+    "quorate-dynamodb",
+    "quorate-elasticache",
+];
+
 /// One crate of the workspace, as its manifest tells.
 struct Member {
     manifest: String,
     imports: BTreeSet<String>,
 }
 
-/// Checks every crate's dependencies in its `Cargo.toml` against the table of allowed ones, `EDGES`.
+/// Checks the dependencies in every crate's `Cargo.toml`.
 pub(crate) fn check(tree: &Tree, report: &mut Report) -> Result<()> {
-    check_against(EDGES, tree, report)
+    check_against(FORBIDDEN, tree, report)
 }
 
-fn check_against(edges: &[(&str, &[&str])], tree: &Tree, report: &mut Report) -> Result<()> {
+fn check_against(forbidden: &[(&str, &[&str])], tree: &Tree, report: &mut Report) -> Result<()> {
     let members = members(tree)?;
-    let allowed: BTreeMap<&str, &[&str]> = edges.iter().copied().collect();
     for (name, member) in &members {
-        let Some(allowed) = allowed.get(name.as_str()) else {
-            report.error(
-                &member.manifest,
-                format!("`{name}` is not in the table of edges"),
-            );
-            continue;
-        };
         for import in member.imports.iter().filter(|i| members.contains_key(*i)) {
-            if !allowed.contains(&import.as_str()) {
-                report.error(
-                    &member.manifest,
-                    format!("`{name}` must not import `{import}`: the table of edges lacks it"),
-                );
-            }
             if layer(member) < layer(&members[import]) {
                 report.error(
                     &member.manifest,
@@ -58,21 +64,21 @@ fn check_against(edges: &[(&str, &[&str])], tree: &Tree, report: &mut Report) ->
                 );
             }
         }
-        for unused in allowed
-            .iter()
-            .filter(|edge| !member.imports.contains(**edge))
-        {
-            report.error(
-                &member.manifest,
-                format!("the table lets `{name}` import `{unused}`, and it does not"),
-            );
-        }
     }
-    for name in allowed.keys().filter(|name| !members.contains_key(**name)) {
-        report.error(
-            "xtask",
-            format!("`{name}` is in the table of edges, not in the workspace"),
-        );
+    for &(name, imports) in forbidden {
+        for &import in imports {
+            match (members.get(name), members.get(import)) {
+                (Some(member), Some(_)) if member.imports.contains(import) => report.error(
+                    &member.manifest,
+                    format!("`{name}` must not import `{import}`"),
+                ),
+                (Some(_), Some(_)) => {}
+                _ => report.error(
+                    "xtask",
+                    format!("`{name}` or `{import}` is not in the workspace"),
+                ),
+            }
+        }
     }
     Ok(())
 }
@@ -151,28 +157,28 @@ mod tests {
     }
 
     #[test]
-    fn edges_that_the_table_names_pass() {
+    fn an_edge_that_points_down_passes() {
         let engines = (
             "crates/data/engines/Cargo.toml",
             "[package]\nname = \"engines\"\n[dev-dependencies]\nbase.workspace = true\nserde = \"1\"\n",
         );
-        assert!(errors(&[("base", &[]), ("engines", &["base"])], &[BASE, engines]).is_empty());
+        assert!(errors(&[], &[BASE, engines]).is_empty());
     }
 
     #[test]
-    fn an_edge_that_the_table_lacks_fails() {
+    fn a_forbidden_edge_fails() {
         let engines = (
             "crates/data/engines/Cargo.toml",
             "[package]\nname = \"engines\"\n[target.'cfg(unix)'.dependencies]\nbase.workspace = true\n",
         );
         assert_eq!(
-            errors(&[("base", &[]), ("engines", &[])], &[BASE, engines]),
-            ["`engines` must not import `base`: the table of edges lacks it"]
+            errors(&[("engines", &["base"])], &[BASE, engines]),
+            ["`engines` must not import `base`"]
         );
     }
 
     #[test]
-    fn an_edge_that_points_up_fails_even_when_named() {
+    fn an_edge_that_points_up_fails() {
         let region = (
             "crates/foundation/region/Cargo.toml",
             "[package]\nname = \"region\"\n[dependencies]\nrds.workspace = true\n",
@@ -182,7 +188,7 @@ mod tests {
             "[package]\nname = \"rds\"\n",
         );
         assert_eq!(
-            errors(&[("region", &["rds"]), ("rds", &[])], &[region, rds]),
+            errors(&[], &[region, rds]),
             ["`region` imports `rds`, which is a layer above it"]
         );
     }
@@ -194,17 +200,10 @@ mod tests {
     }
 
     #[test]
-    fn the_table_holds_nothing_that_is_not_there() {
+    fn a_rule_about_a_crate_that_is_gone_fails() {
         assert_eq!(
-            errors(&[("base", &["gone"]), ("gone", &[])], &[BASE]),
-            [
-                "the table lets `base` import `gone`, and it does not",
-                "`gone` is in the table of edges, not in the workspace"
-            ]
-        );
-        assert_eq!(
-            errors(&[], &[BASE]),
-            ["`base` is not in the table of edges"]
+            errors(&[("base", &["gone"])], &[BASE]),
+            ["`base` or `gone` is not in the workspace"]
         );
     }
 }

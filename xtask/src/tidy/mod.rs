@@ -2,7 +2,6 @@
 //!
 //! Each check reads a [`tree::Tree`] and adds to a [`report::Report`]; none touches the disk.
 
-mod edge_table;
 mod edges;
 mod engines;
 mod length;

@@ -377,8 +377,7 @@ pub(crate) fn open_bucket(config: &S3Config) -> Result<AmazonS3Builder, ArchiveE
 }
 
 pub(crate) fn unsigned_bucket(config: &S3Config) -> AmazonS3Builder {
-    // Fails only if a crypto provider is already installed, which is fine.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    quorate_tls::install_provider();
     let retry = RetryConfig {
         max_retries: RETRIES_MAX,
         retry_timeout: RETRY_FOR,

@@ -7,8 +7,8 @@
 //! `data` names the file of bytes in `NAME.data/`; `crc32` is over the other values, so that a damaged description is told from
 //! damaged bytes. Version 2 describes an encrypted object, and adds `key` and `replaces`.
 
-use rand::TryRngCore;
-use rand::rngs::OsRng;
+use rand::TryRng;
+use rand::rngs::SysRng;
 use serde::{Deserialize, Serialize};
 
 use crate::encryption::stored_bytes;
@@ -56,7 +56,7 @@ const MARKED: &str = "0b1ec7ed";
 impl DataId {
     pub(crate) fn random(mark: Option<u32>) -> Result<DataId, ArchiveError> {
         let mut bytes = [0; 16];
-        OsRng.try_fill_bytes(&mut bytes).map_err(|error| {
+        SysRng.try_fill_bytes(&mut bytes).map_err(|error| {
             ArchiveError::io("generating an object id")(std::io::Error::other(error))
         })?;
         Ok(DataId(match mark {

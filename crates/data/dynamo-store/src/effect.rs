@@ -228,7 +228,7 @@ pub enum Outcome {
 
 impl Outcome {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).expect("plain data")
+        postcard::to_vec(self).expect("plain data")
     }
 
     /// Decodes the outcome of one Raft log entry, from one of the byte strings that `Partition::apply` returned.

@@ -40,7 +40,8 @@ pub(crate) fn encode_record(version: u64, bytes: usize, item: &Item) -> Vec<u8> 
 pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     let mut out = Vec::with_capacity(256);
     out.push(FORMAT);
-    postcard::to_extend(value, out).expect("plain data")
+    postcard::to_extend(value, &mut out).expect("plain data");
+    out
 }
 
 /// Reads what `encode` wrote; `what` names it in the error.

@@ -2,7 +2,6 @@
 //! freed at once.
 
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
@@ -33,7 +32,7 @@ pub async fn write_behind<T>(
     }
 }
 
-async fn keep_syncing(folder: &Path) -> io::Result<Infallible> {
+async fn keep_syncing(folder: &Path) -> io::Result<!> {
     let mut synced = Synced::new();
     loop {
         let folder = folder.to_owned();

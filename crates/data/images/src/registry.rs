@@ -45,8 +45,7 @@ pub async fn pull(
     progress: &mut (dyn FnMut(Progress) + Send),
 ) -> Result<Image, ImageError> {
     let image = reference(registry, name)?;
-    // A crypto provider may already be installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    quorate_tls::install_provider();
     let client = Client::try_from(ClientConfig {
         protocol: protocol(image.resolve_registry()),
         read_timeout: Some(SILENCE_MAX),

@@ -22,9 +22,9 @@ pub(crate) fn checkpointed_pages(data: &Path) -> io::Result<Vec<PageHeader>> {
         let name = name.to_string_lossy();
         if name.starts_with("#ib_16384_") && name.ends_with(".dblwr") {
             let bytes = fs::read(data.join(&*name))?;
-            let pages = bytes.chunks_exact(PAGE_BYTES);
-            let intact = pages.filter(|page| passes_crc32(page));
-            found.extend(intact.map(PageHeader::of));
+            let pages = bytes.as_chunks::<PAGE_BYTES>().0.iter();
+            let intact = pages.filter(|page| passes_crc32(*page));
+            found.extend(intact.map(|page| PageHeader::of(page)));
         }
     }
     found.retain(|page| page.position <= checkpoint);

@@ -76,7 +76,7 @@ impl FileVersions {
             if read < PAGE_BYTES {
                 return Ok(found);
             }
-            for page in buffer[..read].chunks_exact(PAGE_BYTES) {
+            for page in buffer[..read].as_chunks::<PAGE_BYTES>().0 {
                 let number = found.pages.len() as u64;
                 found
                     .pages

@@ -4,7 +4,7 @@
 //! can try passwords, and can log in with no more than it. Neither hash is ever shown.
 
 use quorate_engines::EngineError;
-use rand::RngCore;
+use rand::Rng;
 use sha1::Sha1;
 use sha2::{Digest, Sha256};
 

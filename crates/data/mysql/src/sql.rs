@@ -10,7 +10,7 @@ use quorate_engines::{
     ReceivedTransaction, Rotation, SessionMonitor, SettingsTaken, SqlServer, StopMode,
     TemporaryFiles, UpgradeTool, answers_login,
 };
-use rand::RngCore;
+use rand::Rng;
 
 use crate::follow::text;
 use crate::sessions::Monitor;

@@ -2,7 +2,6 @@
 //!
 //! `pg_basebackup` then sends the log that the copy needs at the end. A slot keeps that log meanwhile.
 
-use std::sync::Arc;
 use std::{fs, io};
 
 use quorate_engines::{EngineError, TlsFiles};
@@ -68,9 +67,7 @@ fn client_tls(files: &TlsFiles) -> io::Result<rustls::ClientConfig> {
     let mut roots = rustls::RootCertStore::empty();
     roots.add_parsable_certificates(certificates(&files.ca)?);
     let key = PrivateKeyDer::from_pem_slice(&fs::read(&files.key)?).map_err(io::Error::other)?;
-    rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(io::Error::other)?
+    quorate_tls::client()
         .with_root_certificates(roots)
         .with_client_auth_cert(certificates(&files.cert)?, key)
         .map_err(io::Error::other)

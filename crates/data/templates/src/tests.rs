@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::types::{Identity, ResourceType};
@@ -155,7 +155,7 @@ fn an_index_a_stream_and_backups_go_only_when_an_update_is_final() {
     assert_eq!(counts, [0, 3]);
 }
 
-fn rubbish(rng: &mut impl Rng, depth: u32) -> Value {
+fn rubbish(rng: &mut impl RngExt, depth: u32) -> Value {
     let names = [
         "IndexName",
         "Key",

@@ -14,7 +14,7 @@ use quorate_volume::Pages;
 use quorate_volume_fs::testing::MemoryPages;
 use quorate_volume_fs::{AllocateHow, FileSystem, FsError, Ino, Owner, RenameHow, SetAttributes};
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 const OPERATIONS: usize = 250;

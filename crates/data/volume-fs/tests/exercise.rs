@@ -13,7 +13,7 @@ use std::process::Command;
 
 use mounting::{Place, can_mount};
 use nix::fcntl::{FallocateFlags, fallocate};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 const SIZE_MAX: usize = 400_000;

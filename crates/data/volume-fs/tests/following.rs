@@ -11,7 +11,7 @@ use quorate_volume_fs::testing::MemoryPages;
 use quorate_volume_fs::{
     FileKind, FileSystem, FollowError, Follower, Ino, Overlay, Owner, SetAttributes, Sharing,
 };
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 const PAGE: usize = 4096;

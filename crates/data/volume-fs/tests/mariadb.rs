@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use mounting::{Place, can_mount};
 use quorate_volume_fs::testing::MemoryPages;
-use rand::Rng;
+use rand::RngExt;
 
 /// `nobody`: neither MySQL nor MariaDB will run as root.
 const USER: u32 = 65_534;

@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use engine::{Engine, USER, init, is_installed, run};
 use mounting::{Place, can_mount};
 use quorate_volume_fs::testing::MemoryPages;
-use rand::Rng;
+use rand::RngExt;
 
 fn number(name: &str, otherwise: u64) -> u64 {
     let given = std::env::var(name);

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
-use rand::Rng;
+use rand::RngExt;
 
 use quorate_base::{NodeId, RegionName};
 use quorate_engines::make_open_dir;

@@ -91,7 +91,9 @@ impl CatalogCopy {
                 None => Vec::new(),
             },
         };
-        Ok(postcard::to_extend(&copy, HEAD.to_vec())?)
+        let mut bytes = HEAD.to_vec();
+        postcard::to_extend(&copy, &mut bytes)?;
+        Ok(bytes)
     }
 
     /// Downloads a catalog backup. None if it is corrupt or missing.

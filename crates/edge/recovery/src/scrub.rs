@@ -90,7 +90,7 @@ impl ArchiveScrub {
             .map_or(ROUNDS_FOR_BUCKET, |_| ROUNDS_FOR_FOLDER);
         let mut warning = None;
         tokio::time::sleep(every.min(FIRST_ROUND_AFTER)).await;
-        for round in first.. {
+        for round in first..u64::MAX {
             // A former leader keeps scrubbing while it warns, so that its warning stays accurate.
             if voter.sessions().is_ok() || warning.is_some() {
                 let is_due = |name: &ObjectName| {

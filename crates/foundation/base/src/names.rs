@@ -68,15 +68,24 @@ macro_rules! name_type {
 
 name_type!(
     /// An independent installation, named like AWS's: `us-east-1`.
-    RegionName, "region", "letters and digits in parts joined by `-`, ending in a number, as in `us-east-1`", is_region
+    RegionName,
+    "region",
+    "letters and digits in parts joined by `-`, ending in a number, as in `us-east-1`",
+    is_region
 );
 name_type!(
     /// One failure domain of a region: `us-east-1a`.
-    ZoneName, "zone", "a region's name and one letter, as in `us-east-1a`", is_zone
+    ZoneName,
+    "zone",
+    "a region's name and one letter, as in `us-east-1a`",
+    is_zone
 );
 name_type!(
     /// One `quorate node` process: its zone's name and a number from 1, as in `us-east-1a-1`.
-    NodeId, "node", "a zone's name, `-`, and a number from 1, as in `us-east-1a-1`", is_node
+    NodeId,
+    "node",
+    "a zone's name, `-`, and a number from 1, as in `us-east-1a-1`",
+    is_node
 );
 
 impl RegionName {

@@ -282,7 +282,9 @@ pub(crate) fn failed(
 }
 
 fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_extend(value, vec![FORMAT]).expect("Raft's types are plain data")
+    let mut bytes = vec![FORMAT];
+    postcard::to_extend(value, &mut bytes).expect("Raft's types are plain data");
+    bytes
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -290,7 +292,7 @@ enum DecodeError {
     #[error("this build cannot read format {0:?}")]
     Format(Option<u8>),
     #[error("damaged value: {0}")]
-    Damaged(#[from] postcard::Error),
+    Damaged(#[from] postcard::DeserializerError<postcard::UnexpectedEnd, !>),
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {

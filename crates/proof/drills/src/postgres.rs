@@ -3,7 +3,6 @@
 //! A write is three round trips, `BEGIN`, `INSERT`, `COMMIT`, so that it is known for each error whether the commit
 //! had been asked for.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -67,10 +66,7 @@ impl DatabaseTarget {
                 .context("the CA is no certificate")?;
         }
         anyhow::ensure!(!roots.is_empty(), "the CA holds no certificate");
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        Ok(rustls::ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .context("TLS versions")?
+        Ok(quorate_tls::client()
             .with_root_certificates(roots)
             .with_no_client_auth())
     }

@@ -9,7 +9,7 @@ use quorate_dynamo_lang::{AttributeValue, Condition, ConditionKind, Item, Placeh
 use quorate_dynamo_store::{HashRange, WriteOp};
 use quorate_oracle::linearizability::{Action, Answer, Operation};
 use quorate_region::transport::CallError;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::catalog::{Catalog, spec};
@@ -150,7 +150,7 @@ impl Outside {
         let to = hint
             .filter(|n| !strays && voters.contains(n))
             .unwrap_or(any);
-        let bytes = postcard::to_stdvec(ask).expect("questions are plain data");
+        let bytes = postcard::to_vec(ask).expect("questions are plain data");
         let answer = self.stage.ask_from_outside(to, bytes, timeout).await;
         let tried = match answer {
             Ok(bytes) => match postcard::from_bytes(&bytes) {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_dynamo_store::SplitPlan;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::client::{Outside, Tried};
@@ -37,7 +37,7 @@ impl Outside {
                     let at = rng.random_range(0..leaders.len());
                     let to = leaders.into_iter().nth(at).unwrap_or(0);
                     let ask = Ask::Elect(number);
-                    let bytes = postcard::to_stdvec(&ask).expect("plain data");
+                    let bytes = postcard::to_vec(&ask).expect("plain data");
                     self.stage.note(format!("{to} is told to lead {number}"));
                     // Fire and forget: the election's result is not awaited.
                     drop(

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use quorate_consensus::{Change, LogDisk, Rows, Space};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 type Table = BTreeMap<(Space, Vec<u8>), Vec<u8>>;

@@ -1,6 +1,6 @@
 //! Injects faults and heals them.
 
-use rand::Rng;
+use rand::RngExt;
 
 use crate::stage::FaultRates;
 use crate::world::World;

@@ -327,7 +327,7 @@ impl Site {
     pub(crate) async fn serve(&self, question: &[u8]) -> Result<Vec<u8>, String> {
         let ask: Ask = postcard::from_bytes(question).map_err(|e| e.to_string())?;
         let said = self.answer(ask).await;
-        postcard::to_stdvec(&said).map_err(|e| e.to_string())
+        postcard::to_vec(&said).map_err(|e| e.to_string())
     }
 
     async fn answer(&self, ask: Ask) -> Said {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_base::NodeId;
 use quorate_consensus::Voter;
 use quorate_region::transport::CallError;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tokio::sync::oneshot;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_consensus::{Host, HostConfig, simulate_clock};
 use quorate_region::transport::CallError;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};

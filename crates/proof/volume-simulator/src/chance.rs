@@ -1,6 +1,6 @@
 //! The simulation's seeded source of randomness.
 
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 /// A seeded random number generator.

@@ -99,7 +99,7 @@ impl Live {
         if self.is_log_only && base <= self.base {
             return Vec::new();
         }
-        let history = Some(&page_holder.history).filter(|_| !rules.relies_without_history);
+        let history = (!rules.relies_without_history).then_some(&page_holder.history);
         let stored = self.segment.pulled(history, [], page_holder.complete);
         let mut entries = self.store(&stored, &[], rules);
         entries.extend([self.clear_pages(rules), self.rest_on(base, rules)]);

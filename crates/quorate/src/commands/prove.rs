@@ -121,7 +121,7 @@ fn table(proof: &Proof, stacked: usize) -> String {
     }
     let mut table = Table::new();
     table
-        .load_preset(NOTHING)
+        .load_style(NOTHING)
         .set_header(stack(&headings))
         .add_rows(proof.rows.iter().map(|row| stack(&row.cells())));
     for column in table.column_iter_mut() {

@@ -136,7 +136,7 @@ async fn ask_others(own: &NodeId, voters: &[Voter], caller: &Arc<Caller>) -> Vec
 #[cfg(test)]
 mod tests {
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     use super::*;
 

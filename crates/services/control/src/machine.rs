@@ -84,7 +84,7 @@ impl StateMachine for CatalogMachine {
                 Outcome::Conflict(String::from("(a transaction that this build cannot read)"))
             }
         };
-        postcard::to_stdvec(&outcome).expect("outcomes are plain data")
+        postcard::to_vec(&outcome).expect("outcomes are plain data")
     }
 
     fn advance(&self, index: u64) {
@@ -92,8 +92,9 @@ impl StateMachine for CatalogMachine {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        postcard::to_extend(&self.view.snapshot(), vec![SNAPSHOT_FORMAT])
-            .expect("the catalog is plain data")
+        let mut bytes = vec![SNAPSHOT_FORMAT];
+        postcard::to_extend(&self.view.snapshot(), &mut bytes).expect("the catalog is plain data");
+        bytes
     }
 
     fn restore(&self, snapshot: &[u8]) -> Result<(), String> {
@@ -133,7 +134,7 @@ mod tests {
         let (done, finished) = mpsc::channel();
         let voter = machine.clone();
         let commits = std::thread::spawn(move || {
-            let command = postcard::to_stdvec(&Txn::new()).unwrap();
+            let command = postcard::to_vec(&Txn::new()).unwrap();
             for index in 2..50_000 {
                 voter.apply(index, &command);
             }

@@ -356,7 +356,7 @@ impl Replica {
     }
 
     async fn commit_here(&self, txn: &Txn) -> FromLeader<Outcome> {
-        let command = postcard::to_stdvec(txn).expect("transactions are plain data");
+        let command = postcard::to_vec(txn).expect("transactions are plain data");
         match self.group.propose(command, VOTER_TIMEOUT).await {
             Ok(answer) => match postcard::from_bytes(&answer) {
                 Ok(outcome) => FromLeader::Answer(outcome),

@@ -88,7 +88,7 @@ pub(crate) static MANAGED: LazyLock<Vec<Entity>> = LazyLock::new(|| {
         let (path, name) = whole.rsplit_once('/').expect("each row has a path");
         let document = json!({ "Version": "2012-10-17", "Statement": statements });
         Entity {
-            id: format!("ANPA{:.17X}", Sha256::digest(name)),
+            id: format!("ANPA{:.17}", hex::encode_upper(Sha256::digest(name))),
             created_at: UnixMillis(0),
             versions: [(1, (UnixMillis(0), document.to_string()))].into(),
             default_version: 1,

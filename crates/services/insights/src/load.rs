@@ -23,7 +23,7 @@ pub(crate) struct Key {
 
 impl Key {
     pub(crate) fn id(&self) -> u64 {
-        xxh3_64(&postcard::to_stdvec(self).expect("it is plain data"))
+        xxh3_64(&postcard::to_vec(self).expect("it is plain data"))
     }
 }
 

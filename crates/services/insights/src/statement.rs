@@ -162,7 +162,7 @@ pub(crate) fn without_literals(mut text: &str, dialect: Dialect) -> String {
 #[cfg(test)]
 mod tests {
     use rand::seq::IndexedRandom;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     use super::Dialect::{Mysql, Postgres};
     use super::*;

@@ -85,8 +85,7 @@ impl Store {
         };
         let folder = self.folder_of(resource)?;
         fs::create_dir_all(&folder)?;
-        let packed =
-            zstd::bulk::compress(&postcard::to_stdvec(load).map_err(io::Error::other)?, 1)?;
+        let packed = zstd::bulk::compress(&postcard::to_vec(load).map_err(io::Error::other)?, 1)?;
         let mut file = tempfile::NamedTempFile::new_in(&folder)?;
         file.write_all(&self.cipher.encrypt(CONTEXT, &packed))?;
         let path = folder.join(format!("{}-{}{ENDING}", at_s / HOUR_S, load.digest()));

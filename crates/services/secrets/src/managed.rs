@@ -4,7 +4,7 @@ use std::fmt;
 
 use quorate_base::{AccountId, RegionName};
 use quorate_wire::frame::TagMap;
-use rand::Rng;
+use rand::RngExt;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;

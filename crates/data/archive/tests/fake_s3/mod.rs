@@ -4,7 +4,6 @@
 //! answers with what a test has scripted.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
@@ -110,7 +109,7 @@ struct S3Request {
     body: Bytes,
 }
 
-async fn answer(state: &Mutex<State>, request: Request<Incoming>) -> Result<Answer, Infallible> {
+async fn answer(state: &Mutex<State>, request: Request<Incoming>) -> Result<Answer, !> {
     let (head, body) = request.into_parts();
     let body = body.collect().await.unwrap().to_bytes();
     let url = Url::parse(&format!("http://s3{}", head.uri)).unwrap();

@@ -112,7 +112,7 @@ impl Manifest {
         };
         let mut packed = zstd::Encoder::new(magic.to_vec(), 1)?;
         packed.include_checksum(true)?;
-        packed.write_all(&postcard::to_stdvec(self).map_err(io::Error::other)?)?;
+        packed.write_all(&postcard::to_vec(self).map_err(io::Error::other)?)?;
         packed.finish()
     }
 

@@ -160,7 +160,7 @@ fn placeholders() -> Placeholders {
 }
 
 fn sent<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &T) {
-    let bytes = postcard::to_stdvec(value).unwrap();
+    let bytes = postcard::to_vec(value).unwrap();
     assert_eq!(&postcard::from_bytes::<T>(&bytes).unwrap(), value);
 }
 

@@ -36,7 +36,6 @@ const FROZEN_MAX_NS: u64 = 5_000_000_000;
 ///
 /// Must be called before the process starts a second thread: signals are blocked for this thread only, and the engine's
 /// parent-death signal is tied to it.
-#[must_use]
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let mut args = args.into_iter().peekable();
     if args.next_if(|first| first == PROBE).is_some() {

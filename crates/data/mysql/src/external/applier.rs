@@ -1,6 +1,5 @@
 //! The task that applies an external source's binlog, in a session with the master user's privileges.
 
-use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use mysql_async::SslOpts;
@@ -41,7 +40,7 @@ pub(crate) struct Applying {
     turn: u64,
     since: Instant,
     /// The replication task; none once its result has been recorded.
-    task: Option<JoinHandle<Result<Infallible, Halt>>>,
+    task: Option<JoinHandle<Result<!, Halt>>>,
 }
 
 impl Drop for Applying {
@@ -177,7 +176,7 @@ struct Applier {
 }
 
 impl Applier {
-    async fn follow(mut self) -> Result<Infallible, Halt> {
+    async fn follow(mut self) -> Result<!, Halt> {
         let mut session = match self.session.take() {
             Some(session) => session,
             None => Conn::new(self.account.clone()).await?,

@@ -11,7 +11,6 @@ const BACKGROUND_MAX: u16 = 64;
 pub(super) fn negotiate(config: &mut KernelConfig) -> io::Result<()> {
     for wanted in [
         InitFlags::FUSE_PARALLEL_DIROPS,
-        InitFlags::FUSE_ASYNC_DIO,
         InitFlags::FUSE_DO_READDIRPLUS,
         InitFlags::FUSE_READDIRPLUS_AUTO,
         InitFlags::FUSE_CACHE_SYMLINKS,

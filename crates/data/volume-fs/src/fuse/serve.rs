@@ -5,20 +5,23 @@ use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use bytes::Bytes;
 use fuser::{
-    BsdFileFlags, Errno, FileHandle, Filesystem, FopenFlags, Generation, INodeNo, KernelConfig,
-    LockOwner, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory,
-    ReplyDirectoryPlus, ReplyEmpty, ReplyEntry, ReplyLseek, ReplyOpen, ReplyStatfs, ReplyWrite,
-    ReplyXattr, Request, TimeOrNow, WriteFlags,
+    Errno, FallocateFlags, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo,
+    KernelConfig, LockOwner, Mode, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate,
+    ReplyData, ReplyDirectory, ReplyDirectoryPlus, ReplyEmpty, ReplyEntry, ReplyLseek, ReplyOpen,
+    ReplyStatfs, ReplyWrite, ReplyXattr, Request, SecurityContext, SetAttr, Whence, WriteFlags,
+    XattrFlags,
 };
 
 use super::kernel::{REQUEST_BYTES_MAX, negotiate};
 use super::options::{MountOptions, MountUser};
 use super::prefetch::Prefetcher;
-use super::translate::{absent, allocation, empty, errno, ino, kind, sought, time};
+use super::translate::{
+    absent, allocation, empty, errno, ino, kind, permissions, sought, time, type_bits,
+};
 use super::waiting::Waiting;
 use crate::error::FsError;
 use crate::filesystem::{FileSystem, RenameHow, SetAttributes};
@@ -108,28 +111,19 @@ impl Filesystem for Server {
         &self,
         request: &Request,
         number: INodeNo,
-        mode: Option<u32>,
-        uid: Option<u32>,
-        gid: Option<u32>,
-        size: Option<u64>,
-        atime: Option<TimeOrNow>,
-        mtime: Option<TimeOrNow>,
-        _: Option<SystemTime>,
+        changes: SetAttr,
         _: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
+        _: bool,
         reply: ReplyAttr,
     ) {
         self.moved_on(request);
         let set = SetAttributes {
-            mode,
-            uid: uid.map(|uid| self.stored_uid(uid)),
-            gid,
-            size,
-            atime: atime.map(time),
-            mtime: mtime.map(time),
+            mode: changes.mode.map(permissions),
+            uid: changes.uid.map(|uid| self.stored_uid(uid)),
+            gid: changes.gid,
+            size: changes.size,
+            atime: changes.atime.map(time),
+            mtime: changes.mtime.map(time),
         };
         self.attributes(reply, self.fs.set_attributes(ino(number), set));
     }
@@ -147,17 +141,22 @@ impl Filesystem for Server {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        kind: FileType,
+        mode: Mode,
+        _: Mode,
         rdev: u32,
+        owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         self.moved_on(request);
         let parent = ino(parent);
         let name = name.as_bytes();
+        let mode = type_bits(kind) | permissions(mode);
         self.entry(
             reply,
-            self.fs.make(parent, name, mode, rdev, self.owner(request)),
+            self.fs
+                .make(parent, name, mode, rdev, self.stored_owner(owner)),
         );
     }
 
@@ -166,8 +165,10 @@ impl Filesystem for Server {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        mode: Mode,
+        _: Mode,
+        owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         self.moved_on(request);
@@ -175,7 +176,8 @@ impl Filesystem for Server {
         let name = name.as_bytes();
         self.entry(
             reply,
-            self.fs.make_folder(parent, name, mode, self.owner(request)),
+            self.fs
+                .make_folder(parent, name, permissions(mode), self.stored_owner(owner)),
         );
     }
 
@@ -195,6 +197,8 @@ impl Filesystem for Server {
         parent: INodeNo,
         name: &OsStr,
         target: &Path,
+        owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         self.moved_on(request);
@@ -203,7 +207,8 @@ impl Filesystem for Server {
         let target = target.as_os_str().as_bytes();
         self.entry(
             reply,
-            self.fs.make_link(parent, name, target, self.owner(request)),
+            self.fs
+                .make_link(parent, name, target, self.stored_owner(owner)),
         );
     }
 
@@ -215,6 +220,7 @@ impl Filesystem for Server {
         new_parent: INodeNo,
         new_name: &OsStr,
         flags: RenameFlags,
+        _: Option<Owner>,
         reply: ReplyEmpty,
     ) {
         self.moved_on(request);
@@ -246,7 +252,7 @@ impl Filesystem for Server {
 
     /// Open files have no state here, so the kernel need not send further opens. Lookup counts track files that are open and
     /// unlinked.
-    fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+    fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, _: bool, reply: ReplyOpen) {
         if self.direct {
             return reply.opened(FileHandle(0), DIRECT);
         }
@@ -262,15 +268,21 @@ impl Filesystem for Server {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
-        _: i32,
+        mode: Mode,
+        _: Mode,
+        _: OpenFlags,
+        _: bool,
+        owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         self.moved_on(request);
         let parent = ino(parent);
         let name = name.as_bytes();
-        let made = self.fs.make(parent, name, mode, 0, self.owner(request));
+        let mode = type_bits(FileType::RegularFile) | permissions(mode);
+        let made = self
+            .fs
+            .make(parent, name, mode, 0, self.stored_owner(owner));
         match made {
             Ok(attributes) => {
                 let ttl = &self.cached_for;
@@ -403,14 +415,7 @@ impl Filesystem for Server {
         let listed = self.fs.list(ino(number), offset, true, |name, at, found| {
             let name = OsStr::from_bytes(name);
             let ttl = &self.cached_for;
-            reply.add(
-                INodeNo(found.ino.0),
-                at,
-                name,
-                ttl,
-                &self.attr(found),
-                GENERATION,
-            )
+            reply.add(at, name, ttl, &self.attr(found), GENERATION)
         });
         match listed {
             Ok(()) => reply.ok(),
@@ -443,8 +448,9 @@ impl Filesystem for Server {
         _: INodeNo,
         _: &OsStr,
         _: &[u8],
-        _: i32,
+        _: XattrFlags,
         _: u32,
+        _: bool,
         reply: ReplyEmpty,
     ) {
         reply.error(Errno::ENOSYS);
@@ -469,11 +475,11 @@ impl Filesystem for Server {
         _: FileHandle,
         offset: u64,
         length: u64,
-        mode: i32,
+        mode: FallocateFlags,
         reply: ReplyEmpty,
     ) {
         self.moved_on(request);
-        let Some(how) = allocation(mode) else {
+        let Some(how) = allocation(mode.bits()) else {
             return reply.error(Errno::EOPNOTSUPP);
         };
         empty(reply, self.fs.allocate(ino(number), offset, length, how));
@@ -484,19 +490,13 @@ impl Filesystem for Server {
         request: &Request,
         number: INodeNo,
         _: FileHandle,
-        offset: i64,
-        whence: i32,
+        offset: u64,
+        whence: Whence,
         reply: ReplyLseek,
     ) {
         self.moved_on(request);
-        let Some(what) = sought(whence) else {
-            return reply.error(Errno::EINVAL);
-        };
-        let Ok(offset) = u64::try_from(offset) else {
-            return reply.error(Errno::ENXIO);
-        };
-        match self.fs.seek(ino(number), offset, what) {
-            Ok(at) => reply.offset(at.cast_signed()),
+        match self.fs.seek(ino(number), offset, sought(whence)) {
+            Ok(at) => reply.offset(at),
             Err(error) => reply.error(errno(&error)),
         }
     }

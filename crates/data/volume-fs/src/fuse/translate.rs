@@ -2,19 +2,12 @@
 
 use std::time::SystemTime;
 
-use fuser::{Errno, FileAttr, FileType, INodeNo, ReplyEmpty, Request, TimeOrNow};
+use fuser::{Errno, FileAttr, FileType, INodeNo, Mode, ReplyEmpty, TimeOrNow, Whence};
 use nix::libc;
 
 use crate::error::FsError;
-use crate::filesystem::{AllocateHow, Owner, Seek};
+use crate::filesystem::{AllocateHow, Seek};
 use crate::inode::{Attributes, Ino};
-
-pub(super) fn owner(request: &Request) -> Owner {
-    Owner {
-        uid: request.uid(),
-        gid: request.gid(),
-    }
-}
 
 pub(super) fn errno(error: &FsError) -> Errno {
     match error {
@@ -44,6 +37,22 @@ pub(super) fn kind(mode: u32) -> FileType {
         0o060_000 => FileType::BlockDevice,
         _ => FileType::RegularFile,
     }
+}
+
+pub(super) fn type_bits(kind: FileType) -> u32 {
+    match kind {
+        FileType::Directory => libc::S_IFDIR,
+        FileType::Symlink => libc::S_IFLNK,
+        FileType::NamedPipe => libc::S_IFIFO,
+        FileType::Socket => libc::S_IFSOCK,
+        FileType::CharDevice => libc::S_IFCHR,
+        FileType::BlockDevice => libc::S_IFBLK,
+        FileType::RegularFile => libc::S_IFREG,
+    }
+}
+
+pub(super) fn permissions(mode: Mode) -> u32 {
+    mode.bits().into()
 }
 
 pub(super) fn attr(attributes: &Attributes) -> FileAttr {
@@ -111,12 +120,10 @@ pub(super) fn allocation(mode: i32) -> Option<AllocateHow> {
     }
 }
 
-/// Translates `SEEK_DATA` and `SEEK_HOLE`. The kernel handles other kinds of `lseek` itself.
-pub(super) fn sought(whence: i32) -> Option<Seek> {
+pub(super) fn sought(whence: Whence) -> Seek {
     match whence {
-        libc::SEEK_DATA => Some(Seek::Data),
-        libc::SEEK_HOLE => Some(Seek::Hole),
-        _ => None,
+        Whence::Data => Seek::Data,
+        Whence::Hole => Seek::Hole,
     }
 }
 

@@ -1,9 +1,9 @@
 //! The owners of files, as the volume stores them and as the mount shows them.
 
-use fuser::{FileAttr, Request};
+use fuser::FileAttr;
 
 use super::serve::Server;
-use super::translate::{attr, owner};
+use super::translate::attr;
 use crate::filesystem::Owner;
 use crate::inode::Attributes;
 
@@ -15,10 +15,10 @@ impl Server {
         }
     }
 
-    pub(super) fn owner(&self, request: &Request) -> Owner {
+    pub(super) fn stored_owner(&self, owner: fuser::Owner) -> Owner {
         Owner {
-            uid: self.stored_uid(request.uid()),
-            ..owner(request)
+            uid: self.stored_uid(owner.uid),
+            gid: owner.gid,
         }
     }
 

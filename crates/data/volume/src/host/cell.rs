@@ -233,8 +233,9 @@ fn write_state(state: &CellState) -> Bytes {
 }
 
 fn write_kept(kept: &Kept) -> Bytes {
-    let bytes = postcard::to_extend(kept, vec![STATE_VERSION]);
-    Bytes::from(bytes.expect("states are plain data"))
+    let mut bytes = vec![STATE_VERSION];
+    postcard::to_extend(kept, &mut bytes).expect("states are plain data");
+    Bytes::from(bytes)
 }
 
 fn read_state(bytes: &[u8]) -> Result<Kept, String> {

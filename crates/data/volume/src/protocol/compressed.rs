@@ -13,9 +13,9 @@ pub struct Compressed(pub(crate) Bytes);
 impl Compressed {
     pub(crate) fn of(plain: &[u8]) -> Compressed {
         // Copy the output, to drop the capacity that the compressor reserved for its worst case.
-        Compressed(Bytes::copy_from_slice(&lz4_flex::compress_prepend_size(
-            plain,
-        )))
+        Compressed(Bytes::copy_from_slice(
+            &lz4_flex::block::compress_prepend_size(plain),
+        ))
     }
 
     /// The uncompressed length, as the unverified length prefix states it.
@@ -28,7 +28,8 @@ impl Compressed {
     pub(crate) fn plain(&self) -> Option<Bytes> {
         let length = Some(self.plain_bytes()).filter(|length| *length <= PLAIN_BYTES_MAX)?;
         let mut plain = vec![0; length];
-        let found = lz4_flex::decompress_into(&self.0[size_of::<u32>()..], &mut plain).ok()?;
+        let found =
+            lz4_flex::block::decompress_into(&self.0[size_of::<u32>()..], &mut plain).ok()?;
         (found == length).then(|| plain.into())
     }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -277,9 +276,7 @@ pub(super) fn tls(is_needed: bool) -> rustls::ClientConfig {
         }
         roots.add_parsable_certificates(found.certs);
     }
-    rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .expect("ring has the default versions")
+    quorate_tls::client()
         .with_root_certificates(roots)
         .with_no_client_auth()
 }

@@ -1,6 +1,5 @@
 //! Accepts connections, enforces their limits, and shuts down gracefully.
 
-use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -221,7 +220,7 @@ async fn serve(
         // Boxed so that the connection can be moved, which taking its socket back needs.
         Box::pin(async move {
             let response = state.answer(peer, slot, request).await;
-            Ok::<_, Infallible>(response)
+            Ok::<_, !>(response)
         })
     });
     let mut connection = http1::Builder::new()

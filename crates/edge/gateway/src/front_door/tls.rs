@@ -4,7 +4,6 @@ use std::io;
 use std::sync::Arc;
 
 use http::StatusCode;
-use rustls::ServerConfig;
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio::net::TcpStream;
@@ -52,16 +51,13 @@ impl ListenerTls {
             .ok_or(CertificateError::Chain)?;
         let key =
             PrivateKeyDer::from_pem_slice(key_pem.as_bytes()).map_err(|_| CertificateError::Key)?;
-        let mut config =
-            ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-                .with_safe_default_protocol_versions()
-                .expect("ring has the default versions")
-                .with_no_client_auth()
-                .with_single_cert(chain, key)
-                .map_err(|error| match error {
-                    rustls::Error::InconsistentKeys(_) => CertificateError::Mismatch,
-                    other => CertificateError::Unsupported(other),
-                })?;
+        let mut config = quorate_tls::server()
+            .with_no_client_auth()
+            .with_single_cert(chain, key)
+            .map_err(|error| match error {
+                rustls::Error::InconsistentKeys(_) => CertificateError::Mismatch,
+                other => CertificateError::Unsupported(other),
+            })?;
         config.alpn_protocols = vec![b"http/1.1".to_vec(), b"http/1.0".to_vec()];
         self.0.send_replace(Some(Arc::new(config).into()));
         Ok(())

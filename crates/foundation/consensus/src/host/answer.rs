@@ -67,14 +67,14 @@ impl Host {
         let answer = match method {
             PULSE => {
                 self.note_heard(read(question)?)?;
-                postcard::to_stdvec(&self.hub.pulse)
+                postcard::to_vec(&self.hub.pulse)
             }
-            BUNDLE => postcard::to_stdvec(&self.answer(read(question)?).await?),
+            BUNDLE => postcard::to_vec(&self.answer(read(question)?).await?),
             PIECE => {
                 self.take_piece(read(question)?).await?;
-                postcard::to_stdvec(&())
+                postcard::to_vec(&())
             }
-            INSTALL => postcard::to_stdvec(&self.install(read(question)?).await?),
+            INSTALL => postcard::to_vec(&self.install(read(question)?).await?),
             other => return Err(format!("no method {other}")),
         };
         Ok(answer.expect("answers are plain data"))

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use openraft::ServerState;
-use rand::Rng;
+use rand::RngExt;
 use tokio::sync::watch;
 
 use crate::host::cell::ServerMetrics;

@@ -49,7 +49,7 @@ impl Transport {
                     node: to.node.clone(),
                     why,
                 };
-                let question = postcard::to_stdvec(question).expect("questions are plain data");
+                let question = postcard::to_vec(question).expect("questions are plain data");
                 let answer = tokio::time::timeout(timeout, network.carry(to, method, question))
                     .await
                     .map_err(|_| no_answer(format!("no answer in {} ms", timeout.as_millis())))??;

@@ -152,7 +152,7 @@ mod tests {
         #[test]
         fn commands_come_back_as_they_were(commands: Vec<Vec<u8>>) {
             let payload = Payload::of(&commands);
-            let sent = postcard::to_stdvec(&payload).unwrap();
+            let sent = postcard::to_vec(&payload).unwrap();
             let received: Payload = postcard::from_bytes(&sent).unwrap();
             prop_assert_eq!(received.commands().unwrap(), commands.iter().map(Vec::as_slice).collect::<Vec<_>>());
         }

@@ -323,8 +323,8 @@ async fn a_removed_group_leaves_no_log() {
     let mut trio = Trio::start(&world, 1, 0).await;
     trio.leader().await;
     trio.write("k=1").await;
-    for at in 0..3 {
-        trio.groups[at] = None;
+    for (at, group) in trio.groups.iter_mut().enumerate() {
+        *group = None;
         let removed = world.on(
             at,
             |host| async move { host.remove_group(GroupId(1)).await },

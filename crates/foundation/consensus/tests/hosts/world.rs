@@ -111,14 +111,14 @@ impl DurableMachine for Map {
 
     fn write_snapshot(&self, out: &mut dyn Write) -> io::Result<Vec<u8>> {
         let state = self.state();
-        let bytes = postcard::to_stdvec(&(&state.values, &state.applies)).unwrap();
+        let bytes = postcard::to_vec(&(&state.values, &state.applies)).unwrap();
         out.write_all(&bytes)?;
         Ok(state.mark.unwrap())
     }
 
     fn read_snapshot(&self, from: &mut dyn Read, mark: &[u8]) -> io::Result<()> {
         let left = &self.loads_to_tear;
-        let tears = left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1));
+        let tears = left.try_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1));
         if tears.is_ok() {
             let torn = State {
                 torn: true,

@@ -139,7 +139,7 @@ impl Caller {
         question: &Q,
         timeout: Duration,
     ) -> Result<A, CallError> {
-        let question = postcard::to_stdvec(question).expect("questions are plain data");
+        let question = postcard::to_vec(question).expect("questions are plain data");
         let no_answer = |why: String| CallError::NoAnswer {
             node: node.clone(),
             why,

@@ -62,7 +62,7 @@ impl Lane {
                 "the caller is muted, or the directory has changed",
             ));
         }
-        let question = postcard::to_stdvec(question).expect("questions are plain data");
+        let question = postcard::to_vec(question).expect("questions are plain data");
         let (length, method) = frame::method_head(method);
         self.call += 1;
         self.connection

@@ -131,7 +131,7 @@ impl Router {
                 let answer = answer
                     .map_err(|e| format!("unreadable question: {e}"))?
                     .await?;
-                Ok(postcard::to_stdvec(&answer).expect("answers are plain data"))
+                Ok(postcard::to_vec(&answer).expect("answers are plain data"))
             })
         });
         let earlier = self.handlers.insert(method, handler);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quorate_tls::provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -36,10 +37,6 @@ fn parts(
         CertificateDer::from_pem_slice(identity.certificate_pem.as_bytes()).map_err(tls_error)?;
     let key = PrivateKeyDer::from_pem_slice(identity.key_pem.as_bytes()).map_err(tls_error)?;
     Ok((roots, vec![certificate], key))
-}
-
-fn provider() -> Arc<rustls::crypto::CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
 }
 
 /// Accepts callers that the region's CA vouches for, and nobody else.

@@ -19,9 +19,9 @@ pub fn from_xml(xml: &str) -> Result<Value, quick_xml::Error> {
                 parents.push(std::mem::take(&mut children));
                 content.clear();
             }
-            Event::Text(part) => content += &String::from_utf8_lossy(&part),
+            Event::Text(part) => content += &part,
             Event::GeneralRef(name) => {
-                let entity = format!("&{};", String::from_utf8_lossy(&name));
+                let entity = format!("&{};", &*name);
                 content += &quick_xml::escape::unescape(&entity)?;
             }
             Event::End(end) => {
@@ -31,7 +31,7 @@ pub fn from_xml(xml: &str) -> Result<Value, quick_xml::Error> {
                 } else {
                     Value::Object(own)
                 };
-                let name = String::from_utf8_lossy(end.name().as_ref()).into_owned();
+                let name = end.name().as_ref().to_owned();
                 if let Value::Array(all) = children.entry(name).or_insert(Value::Array(Vec::new()))
                 {
                     all.push(element);

@@ -40,7 +40,10 @@ impl RequestTime {
             small(13..15)?,
             0,
         );
-        let zoned = civil.ok()?.to_zoned(jiff::tz::TimeZone::UTC).ok()?;
+        let zoned = civil
+            .ok()?
+            .to_zoned_datetime(jiff::tz::TimeZone::UTC)
+            .ok()?;
         Some(RequestTime(zoned.timestamp().as_second()))
     }
 

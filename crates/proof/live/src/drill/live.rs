@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use rand::Rng;
+use rand::RngExt;
 use tokio::time::Instant;
 
 use quorate_base::{AccountId, RegionName, UnixMillis};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
-use rand::RngCore;
+use rand::Rng;
 use tokio::process::Command;
 use tokio::task::JoinSet;
 

@@ -5,7 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use rand::Rng;
+use rand::RngExt;
 use tokio::process::{Child, Command};
 
 use quorate_installation::layout::Layout;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use http::StatusCode;
-use rand::Rng;
+use rand::RngExt;
 use serde_json::{Value, json};
 
 use quorate_base::{RegionName, ZoneName};

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 
 use quorate_control::Progress;
 use quorate_disposal::Disposal;

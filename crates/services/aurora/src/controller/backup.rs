@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rand::Rng;
+use rand::RngExt;
 
 use quorate_backup::{BASE_PAUSE_MS, Base, decide_expiry, is_base_due, retention_start};
 use quorate_base::UnixMillis;

@@ -38,7 +38,7 @@ struct Frame {
 }
 
 pub(super) fn bucket_of(metric: &Metric) -> u8 {
-    let name = postcard::to_stdvec(metric).expect("a name is plain data");
+    let name = postcard::to_vec(metric).expect("a name is plain data");
     (crc32fast::hash(&name) % BUCKETS) as u8
 }
 
@@ -47,7 +47,7 @@ fn checksum(kind: u8, plain: &[u8]) -> u32 {
 }
 
 fn encode(kind: u8, batch: &Batch) -> io::Result<Vec<u8>> {
-    let plain = postcard::to_stdvec(batch).map_err(io::Error::other)?;
+    let plain = postcard::to_vec(batch).map_err(io::Error::other)?;
     let packed = zstd::bulk::compress(&plain, 1)?;
     let length = u32::try_from(packed.len()).map_err(io::Error::other)?;
     Ok([

@@ -2,7 +2,6 @@
 
 use std::error::Error;
 use std::pin::pin;
-use std::sync::Arc;
 
 use async_trait::async_trait;
 use futures_util::TryStreamExt;
@@ -47,12 +46,9 @@ async fn dial(
     for certificate in CertificateDer::pem_slice_iter(writer.authority.as_bytes()) {
         roots.add(certificate?)?;
     }
-    let tls = rustls::ClientConfig::builder_with_provider(Arc::new(
-        rustls::crypto::ring::default_provider(),
-    ))
-    .with_safe_default_protocol_versions()?
-    .with_root_certificates(roots)
-    .with_no_client_auth();
+    let tls = quorate_tls::client()
+        .with_root_certificates(roots)
+        .with_no_client_auth();
     let tls = MakeTlsConnect::<Socket>::make_tls_connect(
         &mut MakeRustlsConnect::new(tls),
         &writer.address.ip().to_string(),

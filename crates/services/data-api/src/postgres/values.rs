@@ -157,9 +157,11 @@ fn text(of: &str, mut raw: &[u8]) -> Coded<String> {
         }
         "vector" => {
             let parts = raw
-                .chunks_exact(4)
+                .as_chunks::<4>()
+                .0
+                .iter()
                 .skip(1)
-                .map(|mut part| part.get_f32().to_string());
+                .map(|part| f32::from_be_bytes(*part).to_string());
             format!("[{}]", crate::records::joined(parts))
         }
         // Skip the first byte of a binary `jsonb`, which is the format's version.
@@ -235,8 +237,11 @@ fn numeric(mut raw: &[u8]) -> Coded<String> {
     let group = |at: i32| {
         let stored = usize::try_from(at)
             .ok()
-            .and_then(|at| raw.chunks_exact(2).nth(at));
-        format!("{:04}", stored.map_or(0, |mut group| group.get_u16()))
+            .and_then(|at| raw.as_chunks::<2>().0.get(at));
+        format!(
+            "{:04}",
+            stored.map_or(0, |group| u16::from_be_bytes(*group))
+        )
     };
     let whole: String = (0..=weight).map(group).collect();
     let fraction: String = (weight + 1..).take(scale.div_ceil(4)).map(group).collect();

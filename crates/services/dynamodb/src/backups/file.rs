@@ -40,7 +40,7 @@ impl FileWriter {
     }
 
     fn frame(&mut self, value: &impl Serialize) -> io::Result<()> {
-        let bytes = postcard::to_stdvec(value).map_err(io::Error::other)?;
+        let bytes = postcard::to_vec(value).map_err(io::Error::other)?;
         let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
         self.0.write_all(&length.to_le_bytes())?;
         self.0.write_all(&bytes)

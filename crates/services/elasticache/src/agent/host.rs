@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock};
 
-use rand::Rng;
+use rand::RngExt;
 use tokio::sync::watch;
 
 use quorate_archive::Archive;

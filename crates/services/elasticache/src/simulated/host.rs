@@ -1,6 +1,6 @@
 //! The simulated hosts of cache nodes, and the faults that are injected into them.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 /// The power and network state of one simulated host.

@@ -6,7 +6,6 @@
 //! - An engine retains a bounded amount of log for the archive. If archiving fails for long, the chain ends, and the reason is
 //!   recorded.
 
-use std::convert::Infallible;
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -269,7 +268,7 @@ impl Run {
         Ok(run)
     }
 
-    async fn go_on(&mut self, hurry: &Notify) -> Result<Infallible, ArchiverError> {
+    async fn go_on(&mut self, hurry: &Notify) -> Result<!, ArchiverError> {
         loop {
             let before = self.offset;
             let polled = self.poll().await;

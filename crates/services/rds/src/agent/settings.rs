@@ -7,7 +7,7 @@ use quorate_base::NodeId;
 use quorate_engines::logins::TokenLogins;
 use quorate_engines::{EngineError, MemberPaths};
 use quorate_postgres::{PostgresConfig, Upstream};
-use rand::Rng;
+use rand::RngExt;
 
 use crate::agent::assignment::Assignment;
 use crate::agent::certificates::prepare_folder;

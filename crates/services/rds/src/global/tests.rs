@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_base::{RegionName, UnixMillis};
 use quorate_engines::Position;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::align::decide_role;
 use super::controller::decide_cancellation;

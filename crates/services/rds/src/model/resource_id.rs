@@ -1,6 +1,6 @@
 //! Generates RDS resource ids, which never change and are never reused.
 
-use rand::Rng;
+use rand::RngExt;
 
 const RESOURCE_ID_LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 

@@ -16,10 +16,10 @@ use quorate_control::View;
 use quorate_neighbours::Neighbour;
 use quorate_postgres::{REPLICATION_ROLE, TLS_RECORD_BYTES_MAX};
 use quorate_region::{EngineIssuer, IssuedCertificate};
+use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use tokio::io::{
     AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, copy_bidirectional_with_sizes,
 };
@@ -215,10 +215,9 @@ fn parts(issued: &IssuedCertificate) -> Result<Parts, TlsError> {
 
 fn acceptor(issued: &IssuedCertificate) -> Result<TlsAcceptor, TlsError> {
     let (roots, chain, key) = parts(issued)?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build()?;
-    let mut config = ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?
+    let verifier =
+        WebPkiClientVerifier::builder_with_provider(roots, quorate_tls::provider()).build()?;
+    let mut config = quorate_tls::server()
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain, key)?;
     config.max_fragment_size = Some(TLS_RECORD_BYTES_MAX);
@@ -227,9 +226,7 @@ fn acceptor(issued: &IssuedCertificate) -> Result<TlsAcceptor, TlsError> {
 
 fn connector(issued: &IssuedCertificate) -> Result<TlsConnector, TlsError> {
     let (roots, chain, key) = parts(issued)?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config =
-        ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
+    let config = quorate_tls::client();
     Ok(Arc::new(
         config
             .with_root_certificates(roots)

@@ -292,7 +292,7 @@ fn keys_are_refused_in_filters_and_as_documents() {
 fn a_condition_survives_being_sent() {
     let text = "NOT (a = :s AND #n IN (:n, :m)) OR attribute_type(l[1].k, :type)";
     let condition = Condition::parse(ConditionKind::Filter, text, &mut usual()).unwrap();
-    let bytes = postcard::to_stdvec(&condition).unwrap();
+    let bytes = postcard::to_vec(&condition).unwrap();
     assert_eq!(
         postcard::from_bytes::<Condition>(&bytes).unwrap(),
         condition

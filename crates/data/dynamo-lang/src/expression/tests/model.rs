@@ -152,7 +152,7 @@ proptest! {
             let mut all = attributes.clone();
             all.extend(constants.clone());
             prop_assert_eq!(condition.eval(Some(&attributes)), model.holds(&all), "{}", text);
-            let bytes = postcard::to_stdvec(&condition).unwrap();
+            let bytes = postcard::to_vec(&condition).unwrap();
             prop_assert_eq!(postcard::from_bytes::<Condition>(&bytes).unwrap(), condition);
         }
     }

@@ -40,7 +40,7 @@ fn the_deepest_allowed_condition_is_parsed_asked_and_sent() {
         let deep = format!("{}a<b{}", "a<b or (".repeat(149), ")".repeat(149));
         let condition = parse(&deep).unwrap();
         assert!(condition.eval(Some(&item([("a", n("1")), ("b", n("2"))]))));
-        let bytes = postcard::to_stdvec(&condition).unwrap();
+        let bytes = postcard::to_vec(&condition).unwrap();
         assert_eq!(
             postcard::from_bytes::<Condition>(&bytes).unwrap(),
             condition

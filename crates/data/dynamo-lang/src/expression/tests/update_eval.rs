@@ -320,6 +320,6 @@ fn return_values_hold_the_changed_paths_only() {
 fn an_update_survives_being_sent() {
     let text = "SET a = if_not_exists(l[1].x, :one) + n REMOVE s ADD ns :ns DELETE ss :ab";
     let update = Update::parse(text, &mut placeholders()).unwrap();
-    let bytes = postcard::to_stdvec(&update).unwrap();
+    let bytes = postcard::to_vec(&update).unwrap();
     assert_eq!(postcard::from_bytes::<Update>(&bytes).unwrap(), update);
 }

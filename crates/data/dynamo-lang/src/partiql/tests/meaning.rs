@@ -252,7 +252,7 @@ fn a_statement_survives_being_sent() {
         "EXISTS(SELECT * FROM t WHERE pk = 1)",
     ] {
         let statement = parse(text);
-        let bytes = postcard::to_stdvec(&statement).unwrap();
+        let bytes = postcard::to_vec(&statement).unwrap();
         assert_eq!(
             postcard::from_bytes::<Statement>(&bytes).unwrap(),
             statement

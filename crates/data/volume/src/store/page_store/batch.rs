@@ -88,7 +88,7 @@ impl PageStore {
             if live.stored_bytes == 0 {
                 rows.remove(&self.rows, key);
             } else {
-                let content = postcard::to_stdvec(live).expect("a row of numbers encodes");
+                let content = postcard::to_vec(live).expect("a row of numbers encodes");
                 rows.insert(&self.rows, &key, checksummed_value(&key, &content));
             }
         }

@@ -176,7 +176,7 @@ impl PageStore {
 
     pub(in crate::store) fn put_meta(&self, batch: &mut Batch, number: u32, meta: &Meta) {
         let key = numbered_key(META, number);
-        let content = postcard::to_stdvec(meta).expect("a row of numbers and names encodes");
+        let content = postcard::to_vec(meta).expect("a row of numbers and names encodes");
         let value = checksummed_value(&key, &content);
         batch.rows.insert(&self.rows, key, value);
     }
@@ -318,7 +318,7 @@ impl PageStore {
     /// Stores a segment's stack of copy-on-write layers, and registers each layer's number.
     pub(in crate::store) fn put_layers(&self, batch: &mut Batch, number: u32, layers: &Layers) {
         let key = numbered_key(LAYERS, number);
-        let content = postcard::to_stdvec(layers).expect("a row of numbers encodes");
+        let content = postcard::to_vec(layers).expect("a row of numbers encodes");
         batch
             .rows
             .insert(&self.rows, key.clone(), checksummed_value(&key, &content));

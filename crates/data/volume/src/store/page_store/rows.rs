@@ -160,7 +160,7 @@ pub(super) fn checksummed_value(key: &[u8], content: &[u8]) -> Vec<u8> {
 }
 
 pub(super) fn checksummed_address(key: &[u8], address: Address) -> Vec<u8> {
-    let content = postcard::to_stdvec(&address).expect("a row of numbers encodes");
+    let content = postcard::to_vec(&address).expect("a row of numbers encodes");
     [&[ENCRYPTED_FORMAT][..], &checksum(key, &content), &content].concat()
 }
 

@@ -34,7 +34,9 @@ pub(crate) fn meta_key(group: GroupId, kind: Kind) -> [u8; 9] {
 
 /// Serializes a value for the log or the network.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_extend(value, vec![FORMAT]).expect("Raft's types are plain data")
+    let mut bytes = vec![FORMAT];
+    postcard::to_extend(value, &mut bytes).expect("Raft's types are plain data");
+    bytes
 }
 
 /// Why a value stored in the shared Raft log cannot be decoded.
@@ -43,7 +45,7 @@ pub(crate) enum DecodeError {
     #[error("this build cannot read format {0:?}")]
     Format(Option<u8>),
     #[error("damaged value: {0}")]
-    Damaged(#[from] postcard::Error),
+    Damaged(#[from] postcard::DeserializerError<postcard::UnexpectedEnd, !>),
 }
 
 /// Deserializes a stored value.

@@ -8,12 +8,11 @@
 //! ```
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use tokio::time::Instant;
 
 use quorate_archive::{Archive, ArchiveError};
@@ -71,7 +70,7 @@ pub(super) async fn archive_log(
     host: &Arc<AuroraHost>,
     resource_id: &str,
     run: RunOf,
-) -> Result<Infallible, TransferError> {
+) -> Result<!, TransferError> {
     let mut archiver = Archiver::begin(host, resource_id, run).await?;
     let every = host.config.backup_every;
     loop {

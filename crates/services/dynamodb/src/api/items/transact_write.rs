@@ -300,7 +300,7 @@ fn plan(
                 reasons.push(None);
             }
             // AWS reports only the first invalid action.
-            Err(e) => reasons.push(Some(e).filter(|_| reasons.len() == planned.len())),
+            Err(e) => reasons.push((reasons.len() == planned.len()).then_some(e)),
         }
     }
     cancel_for(&reasons)?;

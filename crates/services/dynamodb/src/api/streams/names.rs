@@ -90,7 +90,7 @@ pub(super) struct ShardIterator {
 
 impl ShardIterator {
     pub(super) fn write(&self, now: UnixMillis) -> String {
-        let mut bytes = postcard::to_stdvec(&(self, now)).expect("plain data");
+        let mut bytes = postcard::to_vec(&(self, now)).expect("plain data");
         bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
         // The prefix keeps an iterator from starting with a dash, which the aws command line would parse as an option.
         format!("1|{}", URL_SAFE_NO_PAD.encode(bytes))

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 
 use quorate_control::{CatalogError, Txn};
 use quorate_engines::EngineError;

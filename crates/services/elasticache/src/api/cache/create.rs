@@ -6,7 +6,7 @@ use quorate_base::{Epoch, Revision, UnixMillis, ZoneName};
 use quorate_control::{
     CatalogError, Endpoint, EndpointAddress, PortTable, Stored, Txn, key_of, retry,
 };
-use rand::Rng;
+use rand::RngExt;
 
 use crate::api::cache::Caches;
 use crate::api::engines::Engines;

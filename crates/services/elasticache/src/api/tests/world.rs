@@ -51,12 +51,12 @@ impl Reply {
         loop {
             match reader.read_event().unwrap() {
                 Event::Start(tag) => {
-                    path.push(String::from_utf8(tag.name().as_ref().to_vec()).unwrap());
+                    path.push(tag.name().as_ref().to_owned());
                     text.clear();
                 }
-                Event::Text(part) => text += &part.decode().unwrap(),
+                Event::Text(part) => text += &part,
                 Event::GeneralRef(part) => {
-                    let name = part.decode().unwrap();
+                    let name = &*part;
                     text += &quick_xml::escape::unescape(&format!("&{name};")).unwrap();
                 }
                 Event::End(_) => {

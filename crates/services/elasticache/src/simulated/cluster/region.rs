@@ -1,7 +1,7 @@
 //! The simulated region around a Redis cluster's servers: its agents, controller, clients and faults. Each step is 100 ms.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use quorate_base::Epoch;
 

@@ -1,7 +1,7 @@
 //! The simulated region around a replication group's servers and Sentinels: its hosts, clients and faults. Each step is 100 ms.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use quorate_base::UnixMillis;
 

@@ -1,7 +1,7 @@
 //! Three Sentinels, one beside each member, and what they do to the servers that they watch. After Redis's `sentinel.c` with the
 //! periods that `quorate_engines::sentinel` sets; their agents introduce them to each other.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use crate::simulated::data::{Data, MEMBERS};

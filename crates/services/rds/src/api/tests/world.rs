@@ -74,9 +74,9 @@ impl Node {
                     let node = Node::named(tag.name().as_ref());
                     open.last_mut().unwrap().children.push(node);
                 }
-                Event::Text(text) => open.last_mut().unwrap().text += &text.decode().unwrap(),
+                Event::Text(text) => open.last_mut().unwrap().text += &text,
                 Event::GeneralRef(reference) => {
-                    let name = reference.decode().unwrap();
+                    let name = &*reference;
                     let text = quick_xml::escape::unescape(&format!("&{name};"))
                         .unwrap()
                         .into_owned();
@@ -92,9 +92,9 @@ impl Node {
         }
     }
 
-    fn named(name: &[u8]) -> Node {
+    fn named(name: &str) -> Node {
         Node {
-            name: String::from_utf8(name.to_vec()).unwrap(),
+            name: name.to_owned(),
             ..Node::default()
         }
     }

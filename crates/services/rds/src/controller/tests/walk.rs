@@ -2,7 +2,7 @@
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::agent::BAD_CLASS;
 use super::region::Region;
@@ -82,7 +82,7 @@ async fn step(region: &mut Region, dice: &mut StdRng, number: usize) {
             let mut call = (*CALLS.choose(dice).unwrap()).to_owned();
             if call.starts_with("Modify") {
                 let count = dice.random_range(1..=2);
-                for change in CHANGES.choose_multiple(dice, count) {
+                for change in CHANGES.sample(dice, count) {
                     let name = change.split('=').next().unwrap();
                     if !call.contains(name) {
                         call = format!("{call}&{change}");

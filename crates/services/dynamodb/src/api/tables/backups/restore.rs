@@ -153,7 +153,7 @@ impl<'j> Target<'j> {
         if is_far && self.sse.is_none() {
             return Err(ApiError::validation("Invalid Request: sseSpecificationOverride must be provided for cross-region restores").into());
         }
-        let backup = Some(backup).filter(|_| !is_far);
+        let backup = (!is_far).then_some(backup);
         let (code, why) = match context
             .catalog()
             .read::<TableRecord>(name)
