@@ -158,6 +158,7 @@ def test_state_from_behind_a_view_reaches_no_other_client(proxy):
         for _ in range(3):
             one.execute("select * from plain")
             assert value(other, read) == usual
+            assert value(one, read) == proxy.pick("777kB", 777)
 
 
 def test_the_role_that_a_procedure_sets_reaches_no_other_client(proxy):
@@ -167,6 +168,102 @@ def test_the_role_that_a_procedure_sets_reaches_no_other_client(proxy):
     with proxy.database.connect() as one:
         one.execute("call become()")
         assert proxy.database.one(read) == proxy.direct.one(read)
+        assert "guest" in value(one, read)
+
+
+def test_a_login_counts_only_if_the_server_would_take_it_now(proxy):
+    user = {"user": "leaver", **proxy.pick({}, {"database": None})}
+    proxy.direct.ask(f"create user leaver {proxy.pick('password', 'identified by')} '{PASSWORD}'")
+    proxy.secrets.put_secret_value(SecretId=proxy.secret, SecretString=credentials("leaver"))
+    changes = proxy.pick(
+        [
+            ("alter role leaver nologin", "alter role leaver login"),
+            ("alter role leaver valid until '2020-01-01'", "alter role leaver valid until 'infinity'"),
+            ("alter role leaver password 'another'", f"alter role leaver password '{PASSWORD}'"),
+            ("revoke connect on database shop from public", "grant connect on database shop to public"),
+        ],
+        [
+            ("alter user leaver account lock", "alter user leaver account unlock"),
+            ("alter user leaver identified by 'another'", f"alter user leaver identified by '{PASSWORD}'"),
+        ],
+    )
+    with proxy.database.connect(**user) as early:
+        for lock, unlock in changes:
+            assert value(early, "select 1") == 1
+            proxy.direct.ask(lock)
+            with proxy.fails("not permitted to log in|authentication failed|permission denied|locked|Access denied"):
+                proxy.database.connect(**user)
+            assert value(early, "select 1") == 1
+            proxy.direct.ask(unlock)
+            assert proxy.database.one("select 1", **user) == 1
+        # A server reads these only at a login.
+        proxy.direct.ask(proxy.pick("alter role leaver set work_mem = '9MB'", "grant select on *.* to leaver"))
+        read = proxy.pick("show work_mem", "select count(*) > 0 from mysql.user")
+        assert proxy.database.one(read, **user) == proxy.pick("9MB", 1)
+
+
+def test_a_user_whose_connections_are_all_in_the_pool_can_log_in(proxy):
+    user = {"user": "single", **proxy.pick({}, {"database": None})}
+    limited = proxy.pick(
+        f"password '{PASSWORD}' connection limit 1", f"identified by '{PASSWORD}' with max_user_connections 1"
+    )
+    proxy.direct.ask(f"create user single {limited}")
+    proxy.secrets.put_secret_value(SecretId=proxy.secret, SecretString=credentials("single"))
+    assert [proxy.database.one("select 1", **user) for _ in range(3)] == [1, 1, 1]
+
+
+def test_the_lock_of_a_routine_lasts_as_long_as_its_client(make):
+    proxy = make(2)
+    body = proxy.pick(
+        "language sql as 'select pg_try_advisory_lock(77)::int'", "deterministic return get_lock('job', 0)"
+    )
+    proxy.direct.ask(f"create function begin_job() returns int {body}")
+    with proxy.database.connect() as job:
+        assert value(job, "select begin_job()") == 1
+        assert proxy.database.one("select begin_job()") == proxy.direct.one("select begin_job()") == 0
+    proxy.direct.wait("select begin_job()", 1)
+
+
+def test_what_a_statement_left_can_be_read_after_a_hand_over(proxy):
+    key = proxy.pick("id int generated always as identity", "id serial")
+    proxy.direct.ask(f"create table counted ({key}, n int)")
+    proxy.direct.ask(f"create table counted_too ({key}, n int)")
+    insert = "insert into counted (n) values (1), (2)"
+    steps = proxy.pick(
+        [(insert, "select lastval()", 2), (insert, "SELECT LASTVAL() AS id", 4), ("select 1", "select lastval()", 4)],
+        [
+            (insert, "select row_count()", 2),
+            (insert, "select last_insert_id()", 3),
+            ("select cast('1x' as signed)", "show warnings", "Warning"),
+            (f"{insert} on duplicate key update n = 1", "select row_count() as n", 2),
+        ],
+    )
+    with proxy.database.connect() as one, proxy.database.connect() as other:
+        for number, (sql, read, expected) in enumerate(steps):
+            one.execute(sql)
+            other.execute("insert into counted_too (n) values (1)")
+            assert rows(one, read, **proxy.pick({"prepare": number > 0}, {}))[0][0] == expected
+            assert value(other, "select 1") == 1
+
+
+def test_stored_code_without_state_pins_nothing(proxy):
+    body = proxy.pick(
+        "language plpgsql as $$ begin set local work_mem = '2MB'; insert into tally values (1); return 1; end $$",
+        "deterministic begin declare n int; set n = 1; insert into tally values (n); return n; end",
+    )
+    proxy.direct.ask("create table tally (n int)")
+    proxy.direct.ask(f"create function count_one() returns int {body}")
+    with proxy.database.connect() as one, proxy.database.connect() as other:
+        assert [value(connection, "select count_one()") for connection in (one, other, one)] == [1, 1, 1]
+
+
+def test_the_temporary_table_of_one_client_fixes_no_setting_of_another(proxy):
+    name = proxy.pick("temp_buffers", "max_sort_length")
+    with proxy.database.connect() as other:
+        if not proxy.is_mysql:
+            proxy.database.ask("begin; create temp table brief on commit drop as select 1; commit")
+        other.execute(f"set {name} = 4096")
+        assert value(other, proxy.pick(f"show {name}", f"select @@{name}")) == proxy.pick("32MB", 4096)
 
 
 def test_a_short_timeout_fails_no_other_client(site, proxy):

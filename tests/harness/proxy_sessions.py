@@ -1,7 +1,6 @@
 """Seeded, interleaved sessions. Each runs twice: through a proxy, and on a direct connection to a twin database.
 
-Both must give the same rows or the same error. State that stored code makes carries its session's number.
-The proxy may drop that state, so it is only checked for other sessions' numbers.
+Both must give the same rows or the same error. After each statement, a bystander takes a free connection over.
 """
 
 import itertools
@@ -26,7 +25,7 @@ class Dialect:
     shared: list
     pinning: list
     calls: list
-    # Each gives the numbers of the sessions whose stored code left state on this connection.
+    # Each reads state that stored code has left.
     traces: list
 
 
@@ -48,6 +47,8 @@ POSTGRES = Dialect(
             return me; end $$""",
         "create table watched (me int)",
         "create view littering as select me, litter(me) from watched",
+        "create function tenant(n text) returns text return set_config('app.' || 'tenant', n, false)",
+        "create function elsewhere() returns void language plpgsql as $$ begin set work_mem = '7MB'; end $$",
         """create function on_row() returns trigger language plpgsql as $$ begin
             perform public.litter(new.me); return new; end $$""",
         "create trigger on_row before insert on watched for each row execute function on_row()",
@@ -74,6 +75,9 @@ POSTGRES = Dialect(
         "deallocate all",
         "insert into items (n) values ({n}) returning id",
         "begin | insert into items (n) values (1) | select lastval() | commit",
+        "insert into items (n) values (1) | select lastval()",
+        "select pg_catalog.\"set_config\"('app.tenant', 'quoted {me}', false)",
+        "select set_config('app.' || 'tenant', 'computed {me}', false)",
         "select count(*) from items",
         "savepoint s",
         "rollback to s",
@@ -99,10 +103,13 @@ POSTGRES = Dialect(
         "prepare own as select {me}",
         "declare held cursor with hold for select {me}, generate_series(1, 9)",
         "select pg_advisory_lock({me})",
+        'select "pg_advisory_lock"(1000 + {me})',
         "listen own_{me}",
     ],
     calls=["select litter({me})", "insert into watched values ({me})", "select * from littering where me = {me}"],
     traces=[
+        "select public.tenant('routine {me}') | select current_setting('app.tenant')",
+        "select public.elsewhere() | show work_mem",
         "select nullif(current_setting('litter.owner', true), '')",
         "select objid from pg_locks where classid = 7 and pid = pg_backend_pid()",
         "select substr(relname, 8) from pg_class where relnamespace = pg_my_temp_schema() and relname like 'litter%'",
@@ -122,6 +129,11 @@ MYSQL = Dialect(
         "create table watched (me int)",
         "create view littering as select me, litter(me) from watched",
         "create trigger on_row before insert on watched for each row set @litter = new.me",
+        "create function assign(me int) returns int deterministic return @litter := me",
+        "create procedure fetch_into(me int) select me into @litter",
+        "create procedure fail(me int) begin set @litter = me; signal sqlstate '45000'; end",
+        "create procedure tune(me int) set session max_sort_length = 2000 + me",
+        "create function seize(me int) returns int deterministic return get_lock(concat(database(), me), 0)",
     ],
     shared=[
         "set time_zone = '+0{n}:00'",
@@ -142,6 +154,8 @@ MYSQL = Dialect(
         "insert into items (n) values ({n})",
         "insert into items (n) values (1), (2)",
         "begin | insert into items (n) values (1) | select row_count() | commit",
+        "insert into items (n) values (1), (2) | select row_count() as changed",
+        "select cast('{me}x' as signed) | show warnings",
         "select last_insert_id({me})",
         "begin | select cast('{me}x' as signed) | show warnings | commit",
         "select sql_calc_found_rows id from items order by id limit 1 | select found_rows()",
@@ -170,10 +184,17 @@ MYSQL = Dialect(
     calls=[
         "select litter({me})",
         "call spill({me})",
+        "select assign({me})",
+        "call fetch_into({me})",
+        "call fail({me})",
+        "call tune({me})",
+        "select seize({me})",
+        # With a binary log, reading a user variable defines it.
+        *4 * ["select littered()"],
         "insert into watched values ({me})",
         "select * from littering where me = {me}",
     ],
-    traces=["select littered()", "select nullif(greatest(@@max_sort_length, 2000) - 2000, 0)", "select n from litter"],
+    traces=["select nullif(greatest(@@max_sort_length, 2000) - 2000, 0)", "select n from litter"],
 )
 
 
@@ -219,6 +240,8 @@ class Sessions:
 
     def run(self, steps):
         sessions = [self._open() for _ in range(CLIENTS)]
+        bystanders = [self.proxy.database.connect(**{self.key: self.names[0]}) for _ in range(CONNECTIONS + 1)]
+        self.bystanders = itertools.cycle(bystanders)
         for _ in range(steps):
             self.random.shuffle(sessions)
             if self.random.random() < 0.04:
@@ -226,7 +249,7 @@ class Sessions:
                 sessions.append(self._open())
             holders = sum(other.in_transaction or other.may_be_pinned for other in sessions[1:])
             self._step(sessions[0], may_hold=holders < CONNECTIONS - 1)
-        for session in sessions:
+        for session in sessions + bystanders:
             session.close()
 
     def _step(self, session, may_hold):
@@ -235,17 +258,15 @@ class Sessions:
         (kind,) = self.random.choices(list(weights), list(weights.values()))
         choices = {"begin": ["begin"], "end": ["commit", "rollback"], **vars(self.dialect)}[kind]
         session.in_transaction = kind == "begin" or (session.in_transaction and kind != "end")
-        # PostgreSQL lists the objects of stored code too, so they pin if the proxy asks.
-        session.may_be_pinned |= kind == "pinning" or (kind == "calls" and not self.proxy.is_mysql)
+        session.may_be_pinned |= kind in ("pinning", "calls")
         for sql in self.random.choice(choices).format(me=session.number, n=self.random.randint(1, 3)).split(" | "):
             is_prepared = self.random.random() < 0.5 and ";" not in sql and not sql.startswith(NEVER_PREPARED)
             more = self.proxy.pick({"prepare": is_prepared}, {})
             pooled, direct = (self._outcome(end, sql, more) for end in (session.pooled, session.direct))
             self.history.append(f"{session.number}: {sql[:90]} {more} -> {pooled}")
-            if kind == "traces" and isinstance(pooled, list):
-                assert {int(owner) for (owner,) in pooled if owner} <= {session.number}, self._story()
-            elif kind != "traces":
-                assert pooled == direct, self._story()
+            assert pooled == direct, self._story()
+            if may_hold:
+                assert self._outcome(next(self.bystanders), "select 1", {}) == [(1,)], self._story()
 
     def _outcome(self, connection, sql, more):
         try:

@@ -39,6 +39,7 @@ const MODULES: [(&str, &[&str]); 2] = [
             "own_queries.c",
             "sequences.c",
             "closed_tables.c",
+            "session_reports.c",
             "statements.c",
             "roles.c",
             "unlogged.c",

@@ -14,12 +14,6 @@ extern char opt_readonly;
 
 /* Variables that the node sets. */
 static char follows, may_pause, may_kill;
-static Variable *variables[] = {
-	&(Variable){BOOL, "follows", "Whether no privilege overrides read_only.", NULL, NULL, &follows, NULL},
-	&(Variable){BOOL, "may_pause", "Whether mysql.rds_stop_replication may stop this follower.", NULL, NULL, &may_pause, NULL},
-	&(Variable){BOOL, "may_kill", "Whether MySQL's master user may KILL the sessions of others.", NULL, NULL, &may_kill, NULL},
-	NULL
-};
 
 static int begins(Text text, const char *with)
 {

@@ -1,73 +1,47 @@
-//! The words of a logged statement: enough of SQL's lexical rules to tell keywords from names, texts and comments.
+//! The words of a logged statement, in a form that tells keywords from names and texts.
+
+use quorate_sql_lexer::{Dialect, Token, TokenKind, Tokens};
 
 /// Iterates over a statement's tokens: lower-cased words and punctuation. A quoted token begins with a backtick, and has no
 /// closing one.
-pub(crate) struct Words<'a>(&'a [u8]);
+pub(crate) struct Words<'a>(Tokens<'a>);
 
 impl Words<'_> {
     pub(crate) fn of(statement: &[u8]) -> Words<'_> {
-        Words(statement)
+        Words(Tokens::new(statement, Dialect::Mysql))
     }
 
     /// The tokens, each with the position of its end in the statement.
     pub(crate) fn with_ends(statement: &[u8]) -> Vec<(String, usize)> {
-        let mut words = Words(statement);
+        let mut words = Words::of(statement);
         Vec::from_iter(std::iter::from_fn(|| {
-            Some((words.next()?, statement.len() - words.0.len()))
+            Some((words.next()?, statement.len() - words.0.rest().len()))
         }))
     }
+}
 
-    fn pass(&mut self, end: &[u8]) {
-        let found = memchr::memmem::find(self.0, end);
-        self.0 = &self.0[found.map_or(self.0.len(), |at| at + end.len())..];
-    }
-
-    fn quoted(&mut self, quote: u8) -> String {
-        let mut text = vec![b'`'];
-        while let Some(&byte) = self.0.split_off_first() {
-            let is_doubled = byte == quote && self.0.first() == Some(&quote);
-            if is_doubled || (byte == b'\\' && quote != b'`') {
-                text.extend(self.0.split_off_first());
-            } else if byte == quote {
-                break;
-            } else {
-                text.push(byte);
-            }
+fn unescaped(token: Token<'_>) -> Vec<u8> {
+    let (quote, mut rest) = (token.raw[0], token.content);
+    let mut text = vec![b'`'];
+    while let Some(&byte) = rest.split_off_first() {
+        if byte == quote || (byte == b'\\' && quote != b'`') {
+            text.extend(rest.split_off_first());
+        } else {
+            text.push(byte);
         }
-        String::from_utf8_lossy(&text).to_lowercase()
     }
+    text
 }
 
 impl Iterator for Words<'_> {
     type Item = String;
 
     fn next(&mut self) -> Option<String> {
-        let is_of_word =
-            |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..);
-        loop {
-            let length = self.0.iter().take_while(is_of_word).count();
-            if length > 0 {
-                let word = self.0.split_off(..length)?;
-                return Some(String::from_utf8_lossy(word).to_lowercase());
-            }
-            match (*self.0.split_off_first()?, self.0) {
-                // Executable comments, as dumps use them, are tokenized as SQL after their version number.
-                (b'/', [b'*', b'!', ..] | [b'*', b'M', b'!', ..]) => {
-                    self.pass(b"!");
-                    let digits = self
-                        .0
-                        .iter()
-                        .take_while(|byte| byte.is_ascii_digit())
-                        .count();
-                    self.0 = &self.0[digits..];
-                }
-                (b'*', [b'/', ..]) => self.pass(b"/"),
-                (b'/', [b'*', ..]) => self.pass(b"*/"),
-                (b'#', _) | (b'-', [b'-', b' ' | b'\t' | b'\r' | b'\n', ..]) => self.pass(b"\n"),
-                (quote @ (b'\'' | b'"' | b'`'), _) => return Some(self.quoted(quote)),
-                (sign, _) if sign.is_ascii_whitespace() => {}
-                (sign, _) => return Some(char::from(sign).to_string()),
-            }
-        }
+        let lower = |bytes: &[u8]| String::from_utf8_lossy(bytes).to_lowercase();
+        self.0.find_map(|token| match token.kind {
+            TokenKind::Blank | TokenKind::CodeMarker => None,
+            TokenKind::Word | TokenKind::Symbol => Some(lower(token.raw)),
+            TokenKind::QuotedName | TokenKind::String => Some(lower(&unescaped(token))),
+        })
     }
 }

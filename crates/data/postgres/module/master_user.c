@@ -182,6 +182,7 @@ static void utility(void *planned, const char *text, bool read_only, int context
 	bool is_elevated;
 	Origin from;
 
+	note_statement(tag);
 	if (is_about_roles(tag))
 	{
 		run_about_roles(tag, call);
@@ -220,6 +221,7 @@ void _PG_init(void)
 	guard_recovery_target();
 	pace_readers();
 	RegisterXactCallback(keep_names_apart, NULL);
+	offer_session_reports();
 	tell_extensions();
 	define_password_rule();
 	offer_output_plugins();

@@ -15,7 +15,7 @@ pub enum Protocol {
 }
 
 /// The class of database servers that a proxy endpoint's clients reach: the writer or the readers. Each has its own pool.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Role {
     /// The proxy endpoint leads to the primary, which accepts writes.
     Writer,
@@ -38,6 +38,8 @@ pub struct Config {
     pub idle_server_timeout: Duration,
     /// The fraction of a server's `max_connections` that the pool may open, from 0 to 1.
     pub connections_share: f64,
+    /// The number of gateways whose pools share the servers.
+    pub gateways: usize,
     /// The fraction of a server's connection limit that may stay idle.
     pub idle_share: f64,
     /// SQL that begins each session.

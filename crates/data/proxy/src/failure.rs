@@ -79,6 +79,23 @@ impl Failure {
         }
     }
 
+    /// A copy of a server's error, for another client.
+    pub(crate) fn copy_of_refusal(&self) -> Option<Failure> {
+        let Failure::Server {
+            state,
+            number,
+            message,
+        } = self
+        else {
+            return None;
+        };
+        Some(Failure::Server {
+            state: state.clone(),
+            number: *number,
+            message: message.clone(),
+        })
+    }
+
     /// Whether a server refused the user or the password.
     pub fn is_refused_login(&self) -> bool {
         matches!(self, Failure::Server { state, .. } if state.starts_with("28"))

@@ -1,4 +1,8 @@
-//! Splits SQL into tokens, in one pass and without allocation. Any bytes are accepted: the server validates the syntax.
+//! The significant tokens of SQL, with the lookahead that recognizing a statement needs.
+
+use std::borrow::Cow;
+
+use quorate_sql_lexer::{Dialect, TokenKind, Tokens};
 
 use crate::config::Protocol;
 
@@ -48,21 +52,15 @@ impl<'a> Token<'a> {
 }
 
 #[derive(Clone)]
-pub(crate) struct Lexer<'a> {
-    rest: &'a [u8],
-    is_mysql: bool,
-}
-
-fn is_word_byte(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..)
-}
+pub(crate) struct Lexer<'a>(Tokens<'a>);
 
 impl<'a> Lexer<'a> {
     pub(crate) fn new(sql: &'a [u8], protocol: Protocol) -> Lexer<'a> {
-        Lexer {
-            rest: sql,
-            is_mysql: protocol == Protocol::Mysql,
-        }
+        let dialect = match protocol {
+            Protocol::Postgres => Dialect::Postgres,
+            Protocol::Mysql => Dialect::Mysql,
+        };
+        Lexer(Tokens::new(sql, dialect))
     }
 
     pub(crate) fn token(&mut self) -> Token<'a> {
@@ -82,106 +80,50 @@ impl<'a> Lexer<'a> {
     pub(crate) fn eat_symbol(&mut self, symbol: u8) -> bool {
         self.peek() == Token::Symbol(symbol) && self.next().is_some()
     }
-
-    fn advance(&mut self, count: usize) -> &'a [u8] {
-        let (taken, rest) = self.rest.split_at(count.min(self.rest.len()));
-        self.rest = rest;
-        taken
-    }
-
-    fn advance_while(&mut self, holds: impl Fn(u8) -> bool) -> &'a [u8] {
-        self.advance(self.rest.iter().take_while(|byte| holds(**byte)).count())
-    }
-
-    fn quoted(&mut self, has_escapes: bool) -> &'a [u8] {
-        let quote = self.advance(1)[0];
-        let mut at = 0;
-        while let Some(&byte) = self.rest.get(at) {
-            if byte == quote && self.rest.get(at + 1) != Some(&quote) {
-                break;
-            }
-            at += if byte == quote || (has_escapes && byte == b'\\') {
-                2
-            } else {
-                1
-            };
-        }
-        let inside = self.advance(at);
-        self.advance(1);
-        inside
-    }
-
-    fn dollar_quoted(&mut self) -> Option<&'a [u8]> {
-        let length = self.rest[1..]
-            .iter()
-            .position(|byte| *byte == b'$' || !is_word_byte(*byte))?;
-        if self.rest[length + 1] != b'$' || self.rest[1].is_ascii_digit() {
-            return None;
-        }
-        let tag = self.advance(length + 2);
-        let inside = self.advance(memchr::memmem::find(self.rest, tag).unwrap_or(usize::MAX));
-        self.advance(tag.len());
-        Some(inside)
-    }
-
-    fn skip_comment(&mut self) {
-        self.advance(2);
-        // MySQL executes the text of `/*!50700 … */`.
-        if self.is_mysql && matches!(self.rest, [b'!', ..] | [b'M', b'!', ..]) {
-            self.advance_while(|byte| byte != b'!');
-            self.advance_while(|byte| byte == b'!' || byte.is_ascii_digit());
-            return;
-        }
-        let mut depth = 1;
-        while depth > 0 && !self.rest.is_empty() {
-            let (change, width) = match self.rest {
-                [b'*', b'/', ..] => (-1, 2),
-                [b'/', b'*', ..] if !self.is_mysql => (1, 2),
-                _ => (0, 1),
-            };
-            depth += change;
-            self.advance(width);
-        }
-    }
 }
 
 impl<'a> Iterator for Lexer<'a> {
     type Item = Token<'a>;
 
     fn next(&mut self) -> Option<Token<'a>> {
-        loop {
-            self.advance_while(|byte| byte <= b' ');
-            match (self.rest, self.is_mysql) {
-                ([], _) => return None,
-                ([b'-', b'-', ..], false) => {
-                    _ = self.advance_while(|byte| byte != b'\n' && byte != b'\r')
-                }
-                ([b'-', b'-', ..=b' ', ..] | [b'#', ..], true) => {
-                    _ = self.advance_while(|byte| byte != b'\n')
-                }
-                ([b'/', b'*', ..], _) => self.skip_comment(),
-                ([b'\'', ..], _) | ([b'"', ..], true) => {
-                    return Some(Token::Text(self.quoted(self.is_mysql)));
-                }
-                ([b'"', ..], false) | ([b'`', ..], true) => {
-                    return Some(Token::Quoted(self.quoted(false)));
-                }
-                ([b'e' | b'E', b'\'', ..], false) => {
-                    self.advance(1);
-                    return Some(Token::Text(self.quoted(true)));
-                }
-                ([b'$', ..], false) => {
-                    let inside = self.dollar_quoted();
-                    return Some(
-                        inside.map_or_else(|| Token::Symbol(self.advance(1)[0]), Token::Text),
-                    );
-                }
-                ([byte, ..], _) if is_word_byte(*byte) => {
-                    return Some(Token::Word(self.advance_while(is_word_byte)));
-                }
-                _ => return Some(Token::Symbol(self.advance(1)[0])),
-            }
+        self.0.find_map(|token| match token.kind {
+            TokenKind::Blank | TokenKind::CodeMarker => None,
+            TokenKind::Word => Some(Token::Word(token.raw)),
+            TokenKind::QuotedName => Some(Token::Quoted(token.content)),
+            TokenKind::String => Some(Token::Text(token.content)),
+            TokenKind::Symbol => Some(Token::Symbol(token.raw[0])),
+        })
+    }
+}
+
+/// A query that only selects one function without arguments, such as `SELECT lastval() AS id`.
+pub(crate) struct LoneCall<'a> {
+    /// What follows the call, or an alias that keeps the name of its column.
+    tail: Cow<'a, [u8]>,
+}
+
+impl<'a> LoneCall<'a> {
+    pub(crate) fn of(function: &str, sql: &'a [u8], protocol: Protocol) -> Option<LoneCall<'a>> {
+        let mut lexer = Lexer::new(sql, protocol);
+        let name = lexer.eat("select").then(|| lexer.token())?;
+        if !(name.is(function) && lexer.eat_symbol(b'(') && lexer.eat_symbol(b')')) {
+            return None;
         }
+        let tail = match (lexer.peek(), protocol) {
+            (END, Protocol::Postgres) => [b" AS ", name.name()?].concat().into(),
+            (END, Protocol::Mysql) => [b" AS `", name.name()?, b"()`"].concat().into(),
+            _ => lexer.0.rest().into(),
+        };
+        lexer.eat("as");
+        if lexer.peek() != END {
+            lexer.next();
+        }
+        lexer.all(|token| token == END).then_some(LoneCall { tail })
+    }
+
+    /// The query with an expression in place of the call.
+    pub(crate) fn replaced(&self, expression: &str) -> Vec<u8> {
+        [b"SELECT ", expression.as_bytes(), b" ", &self.tail].concat()
     }
 }
 
@@ -189,18 +131,31 @@ impl<'a> Iterator for Lexer<'a> {
 mod tests {
     use super::*;
 
-    fn words(sql: &str, protocol: Protocol) -> String {
-        let words =
-            Lexer::new(sql.as_bytes(), protocol).filter(|token| matches!(token, Token::Word(_)));
-        Vec::from_iter(words.filter_map(Token::name).map(crate::fields::text)).join(" ")
-    }
-
     #[test]
-    fn strings_and_comments_hide_their_words() {
-        let postgres =
-            "a 'x''x\\' b E'x\\'x' $t$ x $$ x $t$ c /* x /* x */ x */ d --x\r e \"x\" $1";
-        assert_eq!(words(postgres, Protocol::Postgres), "a b c d e 1");
-        let mysql = "a 'x\\'x' \"x\" `x` /* x /* x */ b --c #x\n /*!50700 d */ -- x\n /*M! e */";
-        assert_eq!(words(mysql, Protocol::Mysql), "a b c d e");
+    fn only_a_lone_call_is_replaced_and_its_column_keeps_its_name() {
+        for (sql, protocol, replaced) in [
+            (
+                "SELECT LASTVAL();",
+                Protocol::Postgres,
+                Some("SELECT 7  AS LASTVAL"),
+            ),
+            (
+                "select lastval() as id",
+                Protocol::Postgres,
+                Some("SELECT 7  as id"),
+            ),
+            (
+                "select LastVal()",
+                Protocol::Mysql,
+                Some("SELECT 7  AS `LastVal()`"),
+            ),
+            ("select lastval() + 1", Protocol::Postgres, None),
+            ("select lastval(); commit", Protocol::Postgres, None),
+            ("select lastval() from t", Protocol::Postgres, None),
+        ] {
+            let call = LoneCall::of("lastval", sql.as_bytes(), protocol);
+            let found = call.map(|call| crate::fields::text(&call.replaced("7")));
+            assert_eq!(found.as_deref(), replaced, "{sql}");
+        }
     }
 }

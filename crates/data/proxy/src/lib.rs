@@ -4,8 +4,10 @@
 //!
 //! Invariants
 //! - A client's statement is sent to one server, once.
-//! - A connection is reset before its next client, unless the last one had the same settings and cannot have run stored code.
+//! - A connection is reset before its next client.
+//! - A client is admitted only by a login at the server that began after the client came.
 
+mod admission;
 mod config;
 mod failure;
 mod fields;

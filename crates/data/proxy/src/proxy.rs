@@ -62,10 +62,10 @@ impl Protocol {
 #[async_trait]
 impl<S: Server> Proxy for Shared<S> {
     fn configure(&self, config: Config, routes: [Route; 2]) {
-        let share = config.connections_share;
+        let (share, gateways) = (config.connections_share, config.gateways);
         self.set_config(config);
         for (pool, route) in self.pools.iter().zip(routes) {
-            pool.configure(share, route);
+            pool.configure(share, gateways, route);
         }
     }
 

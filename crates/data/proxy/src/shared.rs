@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::timeout;
 
+use crate::admission::{Logins, Welcome};
 use crate::config::{Config, Role};
 use crate::failure::{Failure, Result};
 use crate::host::{Account, Host, PasswordMethod};
@@ -18,13 +19,18 @@ use crate::registry::{Client, Registry};
 pub(crate) const LOGIN_WITHIN: Duration = Duration::from_secs(30);
 /// Grace period for a password rotation: a secret and its database do not change at the same time.
 const ROTATION_WITHIN: Duration = Duration::from_secs(3);
-const RETRY_AWAY: Duration = Duration::from_millis(25);
+pub(crate) const RETRY_AWAY: Duration = Duration::from_millis(25);
 const RETRY_REFUSED: Duration = Duration::from_millis(250);
 
 /// A server connection of one wire protocol, with the handling of that protocol's client sessions.
 pub(crate) trait Server: Pooled + Sized {
     /// The protocol-specific state that a DB proxy keeps across its clients' sessions.
     type Cache: Default + Send + Sync;
+
+    /// What a client is told at its login.
+    type Greeting: Send + Sync;
+
+    fn welcome(&self) -> &Arc<Welcome<Self::Greeting>>;
 
     /// Builds a pooling key (login) with only a user name, and defaults for the rest.
     fn plain_login(user: &str) -> Login;
@@ -51,6 +57,7 @@ pub(crate) struct Shared<S: Server> {
     pub(crate) host: Arc<dyn Host>,
     pub(crate) clients: Registry,
     pub(crate) cache: S::Cache,
+    pub(crate) logins: Logins<S::Greeting>,
     pub(crate) pools: [Arc<Pool<S>>; 2],
     config: Mutex<Arc<Config>>,
 }
@@ -61,6 +68,7 @@ impl<S: Server> Shared<S> {
             host,
             clients: Registry::default(),
             cache: S::Cache::default(),
+            logins: Logins::new(),
             pools: [Pool::new(), Pool::new()],
             config: Mutex::default(),
         }
@@ -146,17 +154,23 @@ impl<S: Server> Shared<S> {
         client: &Client,
         peer: &mut Peer,
         login: &Arc<Login>,
+        welcome: &Welcome<S::Greeting>,
         last_lease: u64,
     ) -> Result<Lease<S>> {
         let config = self.config();
-        let lease = match self.pool(client.role).try_lend(login, last_lease) {
-            Some(lease) => lease,
-            None => tokio::select! {
-                biased;
-                lease = self.wait_for_connection(client.role, login, config.borrow_timeout) => lease?,
-                () = client.canceled.notified() => return Err(Failure::Canceled),
-                failure = peer.closed() => return Err(failure),
-            },
+        let lease = loop {
+            let mut lease = match self.pool(client.role).try_lend(login, last_lease) {
+                Some(lease) => lease,
+                None => tokio::select! {
+                    biased;
+                    lease = self.wait_for_connection(client.role, login, config.borrow_timeout) => lease?,
+                    () = client.canceled.notified() => return Err(Failure::Canceled),
+                    failure = peer.closed() => return Err(failure),
+                },
+            };
+            if lease.connection().welcome().suits(welcome) {
+                break lease;
+            }
         };
         if config.logs_leases {
             tracing::info!(client = client.id, user = login.user, server = %lease.server.address, "a client borrowed a database connection");
@@ -164,7 +178,7 @@ impl<S: Server> Shared<S> {
         Ok(lease)
     }
 
-    async fn wait_for_connection(
+    pub(crate) async fn wait_for_connection(
         &self,
         role: Role,
         login: &Arc<Login>,
@@ -182,7 +196,7 @@ impl<S: Server> Shared<S> {
             if !lease.is_connected() {
                 let mut server = lease.server.clone();
                 tokio::select! {
-                    attempt = Box::pin(self.fill(&mut lease, &mut first_refusal)) => attempt?,
+                    attempt = Box::pin(self.fill(pool, &mut lease, &mut first_refusal)) => attempt?,
                     () = server.falls_to(ServerStatus::Retiring) => {}
                 }
             }
@@ -197,19 +211,32 @@ impl<S: Server> Shared<S> {
 
     /// Opens the server connection for a reserved pool slot (lease). After a transient failure it backs off with the slot held,
     /// which bounds the rate of all clients' attempts.
-    async fn fill(&self, lease: &mut Lease<S>, first_refusal: &mut Option<Instant>) -> Result<()> {
+    async fn fill(
+        &self,
+        pool: &Pool<S>,
+        lease: &mut Lease<S>,
+        first_refusal: &mut Option<Instant>,
+    ) -> Result<()> {
         let address = lease.server.address;
         let login = lease.login.clone();
-        let failure = match self.connect(address, &login).await {
-            Ok(connection) => {
-                lease.connected(connection);
-                return Ok(());
-            }
-            Err(failure) => failure,
-        };
+        match self.connect(address, &login).await {
+            Ok(connection) => lease.connected(connection),
+            Err(failure) => self.back_off(pool, address, failure, first_refusal).await?,
+        }
+        Ok(())
+    }
+
+    /// Waits before the next attempt to connect, or returns the failure if another attempt is of no use.
+    pub(crate) async fn back_off(
+        &self,
+        pool: &Pool<S>,
+        address: SocketAddr,
+        failure: Failure,
+        first_refusal: &mut Option<Instant>,
+    ) -> Result<()> {
         tracing::debug!(%address, %failure, "a database connection could not be opened");
         if failure.is_server_away() {
-            lease.found_down();
+            pool.found_down(address);
         }
         if failure.is_refused_login()
             && first_refusal.get_or_insert_with(Instant::now).elapsed() < ROTATION_WITHIN

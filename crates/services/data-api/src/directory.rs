@@ -5,20 +5,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 
+pub use quorate_sql_lexer::Dialect;
 use quorate_wire::access::Need;
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::Call;
 
 use crate::refusal::Refusal;
-
-/// The wire protocol and SQL dialect with which the Data API talks to a cluster.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Dialect {
-    /// PostgreSQL's protocol and SQL.
-    Postgres,
-    /// The protocol and SQL of MySQL and MariaDB.
-    Mysql,
-}
 
 /// The connection details of a cluster's writer.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,6 +2,8 @@
 
 use std::collections::HashMap;
 
+use quorate_sql_lexer::{TokenKind, Tokens};
+
 use crate::directory::Dialect;
 use crate::refusal::Refusal;
 use crate::request::Parameter;
@@ -26,8 +28,9 @@ impl Statement {
         let mut before = "";
         let mut depth = 0;
         let mut writes = false;
-        while !rest.is_empty() {
-            let (token, after) = rest.split_at(token_length(rest, dialect));
+        let mut tokens = Tokens::new(sql.as_bytes(), dialect);
+        while let Some(length) = next_length(&mut tokens) {
+            let (token, after) = rest.split_at(length);
             // A colon directly after a word is no parameter: it belongs to an array slice, or to a label.
             let name = token
                 .strip_prefix(':')
@@ -77,55 +80,16 @@ fn is_word(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_' || !c.is_ascii()
 }
 
-/// The next token's length, never 0. An unterminated token takes the rest, and the engine reports that.
-fn token_length(text: &str, dialect: Dialect) -> usize {
-    let is_mysql = dialect == Dialect::Mysql;
-    let through = |from: usize, end: &str| {
-        text[from..]
-            .find(end)
-            .map_or(text.len(), |at| from + at + end.len())
-    };
-    let word = |from: usize| text.len() - text[from..].trim_start_matches(is_word).len();
-    match text.as_bytes() {
-        [b':', b':', ..] => 2,
-        [b':', ..] => word(1),
-        [b'\'' | b'"', ..] => quoted_length(text, is_mysql),
-        [b'`', ..] if is_mysql => through(1, "`"),
-        [b'#', ..] if is_mysql => through(1, "\n"),
-        [b'-', b'-', next, ..] if !is_mysql || next.is_ascii_whitespace() => through(2, "\n"),
-        [b'/', b'*', ..] if is_mysql => through(2, "*/"),
-        [b'/', b'*', ..] => nested_comment_length(text),
-        [b'e' | b'E', b'\'', ..] => 1 + quoted_length(&text[1..], true),
-        [b'$', ..] if !is_mysql && text[word(1)..].starts_with('$') => {
-            through(word(1) + 1, &text[..=word(1)])
-        }
-        _ => (text.len() - text.trim_start_matches(|c| is_word(c) || c == '$').len()).max(1),
-    }
-}
-
-fn quoted_length(text: &str, has_escapes: bool) -> usize {
-    let bytes = text.as_bytes();
-    let mut at = 1;
-    while let Some(&byte) = bytes.get(at) {
-        if byte == bytes[0] && bytes.get(at + 1) != Some(&byte) {
-            return at + 1;
-        }
-        at += 1 + usize::from(byte == bytes[0] || (has_escapes && byte == b'\\'));
-    }
-    text.len()
-}
-
-fn nested_comment_length(text: &str) -> usize {
-    let mut depth = 1;
-    let mut at = 2;
-    while depth > 0 && at < text.len() {
-        (depth, at) = match text.as_bytes()[at..] {
-            [b'/', b'*', ..] => (depth + 1, at + 2),
-            [b'*', b'/', ..] => (depth - 1, at + 2),
-            _ => (depth, at + 1),
-        };
-    }
-    at
+/// The length of the next token, where `::` and a colon with its word each count as one.
+fn next_length(tokens: &mut Tokens<'_>) -> Option<usize> {
+    let token = tokens.next()?;
+    let is_joined = token.raw == b":"
+        && tokens
+            .clone()
+            .next()
+            .is_some_and(|next| next.raw == b":" || next.kind == TokenKind::Word);
+    let joined = is_joined.then(|| tokens.next()).flatten();
+    Some(token.raw.len() + joined.map_or(0, |next| next.raw.len()))
 }
 
 #[cfg(test)]

@@ -8,12 +8,13 @@ use quorate_engines::{SessionMonitor, UserSession, Wait};
 use quorate_rds::agent::AgentHost;
 use quorate_rds::monitored::Monitored;
 use quorate_region::transport::Router;
+use quorate_sql_lexer::Dialect;
 use quorate_wire::frame::Refusal;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::region::InsightsRegion;
-use crate::statement::{Dialect, without_literals};
+use crate::statement::without_literals;
 
 const LIST: &str = "insights.sessions";
 const END: &str = "insights.end-session";

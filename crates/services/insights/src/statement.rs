@@ -1,108 +1,41 @@
 //! A statement without its literals and comments. Engines cut long statements short, so no parser would take them.
 
+use quorate_sql_lexer::{Dialect, TokenKind, Tokens};
+
 const BYTES_MAX: usize = 4_096;
 const MORE: &str = ", ...";
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Dialect {
-    Postgres,
-    Mysql,
-}
-
-enum Token {
+enum Piece<'a> {
     Space,
     Literal,
-    Other,
+    Other(&'a [u8]),
 }
 
-fn is_of_word(c: char) -> bool {
-    c.is_ascii_alphanumeric() || c == '_' || c == '$' || !c.is_ascii()
-}
-
-fn span(text: &str, holds: impl Fn(char) -> bool) -> usize {
-    text.find(|c| !holds(c)).unwrap_or(text.len())
-}
-
-/// The length of a quoted text. A session's settings decide whether a backslash escapes a quote, so a literal with a backslash
-/// before a quote extends to the end of the text.
-fn quoted(text: &str, quote: char, is_literal: bool) -> usize {
-    let mut at = 1;
-    while let Some(found) = text[at..].find(quote) {
-        let before = &text[at..at + found];
-        if is_literal && (before.len() - before.trim_end_matches('\\').len()) % 2 == 1 {
-            break;
-        }
-        at += found + 1;
-        if !text[at..].starts_with(quote) {
-            return at;
-        }
-        at += 1;
-    }
-    text.len()
-}
-
-fn comment(text: &str, nests: bool) -> usize {
-    let mut depth = 1;
-    let mut at = 2;
-    while depth > 0 && at < text.len() {
-        match text.as_bytes()[at..] {
-            [b'*', b'/', ..] => depth -= 1,
-            [b'/', b'*', ..] if nests => depth += 1,
-            _ => at -= 1,
-        }
-        at += 2;
-    }
-    at
-}
-
-/// The length of the PostgreSQL parameter (`$1`) or dollar-quoted string (`$tag$ ... $tag$`) at the start of `text`.
-fn dollars(text: &str) -> usize {
-    let end = 1 + span(&text[1..], |c| is_of_word(c) && c != '$');
-    if !text[end..].starts_with('$') {
-        return end;
-    }
-    let (tag, rest) = text.split_at(end + 1);
-    rest.find(tag).map_or(text.len(), |at| at + 2 * tag.len())
-}
-
-fn token(text: &str, first: char, dialect: Dialect) -> (Token, usize) {
-    let is_postgres = dialect == Dialect::Postgres;
-    let line = || {
-        (
-            Token::Space,
-            span(text, |c| c != '\n' && !(is_postgres && c == '\r')),
-        )
-    };
-    match first {
-        '\'' => (Token::Literal, quoted(text, first, true)),
-        'B' | 'E' | 'N' | 'X' | 'b' | 'e' | 'n' | 'x' if text[1..].starts_with('\'') => {
-            (Token::Literal, 1 + quoted(&text[1..], '\'', true))
-        }
-        '"' if !is_postgres => (Token::Literal, quoted(text, first, true)),
-        '"' => (Token::Other, quoted(text, first, false)),
-        '`' if !is_postgres => (Token::Other, quoted(text, first, false)),
-        '#' if !is_postgres => line(),
-        '-' if text
-            .strip_prefix("--")
-            .is_some_and(|rest| is_postgres || rest.starts_with(|c| c <= ' ')) =>
+/// Takes the next token, or all tokens of a literal such as `12.5e3`, `$1` or `N'a'`.
+fn next_piece<'a>(tokens: &mut Tokens<'a>, dialect: Dialect) -> Option<Piece<'a>> {
+    let token = tokens.next()?;
+    Some(match (token.kind, token.raw) {
+        (TokenKind::Blank, _) => Piece::Space,
+        (TokenKind::String, _) => Piece::Literal,
+        (TokenKind::Symbol, b"?") if dialect == Dialect::Mysql => Piece::Literal,
+        (TokenKind::Word, [b'B' | b'E' | b'N' | b'X' | b'b' | b'e' | b'n' | b'x'])
+            if tokens.rest().starts_with(b"'") =>
         {
-            line()
+            tokens.next();
+            Piece::Literal
         }
-        // MySQL executes the text of a `/*! … */` comment, and a literal in it may contain `*/`.
-        '/' if !is_postgres && (text.starts_with("/*!") || text.starts_with("/*M!")) => {
-            (Token::Other, 2)
+        (TokenKind::Word, [b'0'..=b'9', ..]) | (TokenKind::Symbol, b"$") => {
+            while tokens
+                .clone()
+                .next()
+                .is_some_and(|next| next.kind == TokenKind::Word || next.raw == b".")
+            {
+                tokens.next();
+            }
+            Piece::Literal
         }
-        '/' if text.starts_with("/*") => (Token::Space, comment(text, is_postgres)),
-        '$' => (Token::Literal, dollars(text)),
-        '?' if !is_postgres => (Token::Literal, 1),
-        '0'..='9' => (
-            Token::Literal,
-            span(text, |c| c.is_ascii_alphanumeric() || c == '.' || c == '_'),
-        ),
-        _ if first.is_ascii_whitespace() => (Token::Space, 1),
-        _ if is_of_word(first) => (Token::Other, span(text, is_of_word)),
-        _ => (Token::Other, 1),
-    }
+        _ => Piece::Other(token.raw),
+    })
 }
 
 /// Turns a SQL list's last item into an ellipsis if it repeats the previous one, so that lists of any length normalize to one
@@ -119,14 +52,16 @@ fn fold(out: &mut String, start: usize) {
     }
 }
 
-pub(crate) fn without_literals(mut text: &str, dialect: Dialect) -> String {
+pub(crate) fn without_literals(text: &str, dialect: Dialect) -> String {
     let mut out = String::new();
-    while let Some(first) = text.chars().next().filter(|_| out.len() < BYTES_MAX) {
-        let (kind, length) = token(text, first, dialect);
-        match kind {
-            Token::Space if out.is_empty() || out.ends_with(' ') => {}
-            Token::Space => out.push(' '),
-            Token::Literal => {
+    let mut tokens = Tokens::new(text.as_bytes(), dialect).hiding_strings();
+    while out.len() < BYTES_MAX
+        && let Some(piece) = next_piece(&mut tokens, dialect)
+    {
+        match piece {
+            Piece::Space if out.is_empty() || out.ends_with(' ') => {}
+            Piece::Space => out.push(' '),
+            Piece::Literal => {
                 if out.strip_suffix('-').is_some_and(|before| {
                     before.trim_end().ends_with(['(', ',', '=', '<', '>', '+'])
                 }) {
@@ -136,16 +71,15 @@ pub(crate) fn without_literals(mut text: &str, dialect: Dialect) -> String {
                 out.push('?');
                 fold(&mut out, start);
             }
-            Token::Other => {
-                out.extend(text[..length].chars().take(BYTES_MAX));
-                if first == ')'
+            Piece::Other(raw) => {
+                out.extend(String::from_utf8_lossy(raw).chars().take(BYTES_MAX));
+                if raw == b")"
                     && let Some(start) = out.rfind('(')
                 {
                     fold(&mut out, start);
                 }
             }
         }
-        text = &text[length..];
     }
     // The engine may have truncated the statement inside a list of rows. Drop the incomplete last row, so that the normalized text
     // does not depend on where it was cut.

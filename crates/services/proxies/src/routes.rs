@@ -100,6 +100,7 @@ impl Setup {
                 IDLE_SERVER_TIMEOUT
             },
             connections_share: share(group.max_connections_percent),
+            gateways,
             idle_share: share(group.max_idle_percent),
             init_query: group.init_query.clone(),
             server_version: self

@@ -10,7 +10,7 @@
  *
  * Everything is found by name or by measuring. A node sees a refusal happen before it gives the plugin to a server with data.
  *
- * As the plugin that no user can remove, it also holds `stopwords.h`.
+ * As the plugin that no user can remove, it also holds `stopwords.h` and `session_reports.h`.
  */
 #define _GNU_SOURCE
 #include "plugin.h"
@@ -32,7 +32,7 @@ typedef uint64_t Access;
 #define BINLOG_REPLAY (1ull << 37)
 #define RESERVED (SHUTDOWN | FILES | SUPER | FEDERATED_ADMIN | CONNECTION_ADMIN | REPLICATION_ADMIN | BINLOG_ADMIN | BINLOG_REPLAY)
 
-extern THD *_current_thd(void);
+extern THD *current_thd(void) __asm__("_current_thd");
 extern char *thd_priv_user(THD *thd, size_t *length);
 extern const char *thd_client_ip(THD *thd);
 extern Text *thd_query_string(THD *thd);
@@ -45,6 +45,8 @@ static Text statement_of(THD *thd)
 }
 
 #include "../stopwords.h"
+#include "../session_reports.h"
+#include "../limits_variables.h"
 
 static int (*next_statement)(void *self, THD *thd, unsigned *next);
 static void *(*next_load_file)(void *self, void *room);
@@ -109,7 +111,7 @@ static int run_statement(void *self, THD *thd, unsigned *next)
 
 static void *load_file(void *self, void *room)
 {
-	Access *access = access_of(_current_thd()), held = *access & FILES;
+	Access *access = access_of(current_thd()), held = *access & FILES;
 
 	*access &= ~FILES;
 	void *content = next_load_file(self, room);
@@ -146,6 +148,7 @@ static int begin(void *plugin)
 
 	if (!statement || !file || !measure())
 		return 1;
+	offer_session_reports("_ZTV22Item_func_set_user_var", "_ZN8Protocol7send_okEjjyyPKc", "_ZN8Protocol8send_eofEjj");
 	next_statement = *statement;
 	next_load_file = *file;
 	*statement = run_statement;

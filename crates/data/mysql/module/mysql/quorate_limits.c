@@ -8,7 +8,8 @@
  * The server has no hooks for that, so its calls of six functions are redirected. A program that does not fit ends as it loads this
  * file, which a node tries before it gives the plugin to a server with data.
  *
- * As the plugin that no user can remove, it also holds `stopwords.h`, and keeps replicated statements out of the general log.
+ * As the plugin that no user can remove, it also holds `stopwords.h` and `session_reports.h`, and keeps replicated statements out of
+ * the general log.
  */
 #define _GNU_SOURCE
 #include <stdbool.h>
@@ -19,10 +20,13 @@
 
 #include "../call_sites.h"
 #include "../procedure_needs.h"
+#include "../virtual_functions.h"
 
 extern Text statement_of(THD *thd) __asm__("_Z16thd_query_unsafeP3THD");
 
 #include "../stopwords.h"
+#include "../session_reports.h"
+#include "../limits_variables.h"
 
 /* auth_acls.h */
 enum { SHUTDOWN = 1 << 7, FILES = 1 << 9, SUPER = 1 << 15, RESERVED = SHUTDOWN | FILES | SUPER };
@@ -251,6 +255,7 @@ static int begin(void *plugin)
 {
 	const Plugin *innodb = dlsym(RTLD_DEFAULT, "builtin_innobase_plugin");
 
+	offer_session_reports("_ZTV24PTI_variable_aux_set_var", "_ZN16Protocol_classic7send_okEjjyyPKc", "_ZN16Protocol_classic8send_eofEjj");
 	carry_stopwords(innodb ? innodb->variables : NULL, of_log);
 	return 0;
 }

@@ -60,6 +60,16 @@ impl Command {
         })
     }
 
+    /// A query that leaves no state.
+    pub(super) fn query(sql: &[u8]) -> Command {
+        Command {
+            code: com::QUERY,
+            argument: sql.into(),
+            statement: None,
+            effects: Arc::default(),
+        }
+    }
+
     pub(super) fn runs_sql(&self) -> bool {
         matches!(self.code, com::QUERY | com::EXECUTE)
     }
@@ -71,9 +81,13 @@ pub(super) struct Held {
     pub(super) pin: Option<&'static str>,
     pub(super) changed_variables: BTreeSet<String>,
     pub(super) has_changed_database: bool,
+    /// Whether the server has said that stored code has left state, which the proxy has yet to read.
+    pub(super) has_reported_state: bool,
     /// Whether the server connection's last statement was this client's, so that its warnings and row count belong to the client.
     pub(super) has_own_diagnostics: bool,
     pub(super) has_warnings: bool,
+    /// The value of `ROW_COUNT()` after the last statement on this connection.
+    pub(super) row_count: Option<i64>,
     /// Whether the client's current command has been sent to the server. The next field says whether its response is complete.
     pub(super) is_sent: bool,
     pub(super) is_answered: bool,
@@ -90,8 +104,10 @@ impl Held {
             pin: None,
             changed_variables: BTreeSet::new(),
             has_changed_database: false,
+            has_reported_state: false,
             has_own_diagnostics,
             has_warnings: false,
+            row_count: None,
             is_sent: false,
             is_answered: false,
             awaits_transaction: false,
@@ -123,6 +139,7 @@ impl Held {
         (self.is_busy()
             || self.pin.is_some()
             || self.has_changed_database
+            || self.has_reported_state
             || !self.changed_variables.is_empty())
         .then_some(Failure::StateLost)
     }
@@ -175,13 +192,18 @@ impl Held {
             // carry no status.
             self.lease.connection().call(com::PING, b"").await?;
         }
+        self.has_reported_state |= response.has_session_state
+            || (response.has_failed && self.lease.connection().has_session_state);
         self.awaits_transaction &= !self.in_transaction();
         client.flush_within(idle_max).await
     }
 
     fn note(&mut self, command: &Command, response: &Response) -> Result<()> {
         let effects = &command.effects;
-        self.pin = self.pin.or(effects.pin);
+        self.pin = self
+            .pin
+            .or(effects.pin)
+            .or(effects.changes_role.then_some("SET ROLE"));
         if response.has_succeeded {
             self.changed_variables
                 .extend(effects.variables.iter().cloned());
@@ -199,6 +221,7 @@ impl Held {
             self.has_row_count = effects.counts_rows && !effects.reads_counts;
             self.has_warnings = response.has_warnings || response.has_failed;
             self.has_own_diagnostics = true;
+            self.row_count = Some(response.row_count);
         }
 
         if command.statement.is_some() {
@@ -237,7 +260,7 @@ async fn relay(
             .filter(Failure::is_server_away)
             .map_or(Ok(()), Err)?;
         let is_prepared = response.next == Next::Prepared;
-        response.feed(&packet)?;
+        response.feed(&mut packet)?;
         if is_prepared && !response.has_failed {
             let (id, parameters) = parse_prepared(&packet)?;
             let statement = Arc::new(Statement {

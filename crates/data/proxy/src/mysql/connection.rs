@@ -1,6 +1,8 @@
 //! A connection to a MySQL or MariaDB server.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::BytesMut;
 use mysql_common::constants::{CapabilityFlags, StatusFlags};
@@ -10,6 +12,7 @@ use super::packet::{EOF, NULL, OK, com, error_in, is_eof, put, put_command, put_
 use super::response::{Next, Response};
 use super::statements::Prepared;
 use super::variables::{CHARACTER_SET, Variables};
+use crate::admission::Welcome;
 use crate::failure::{Failure, Result};
 use crate::fields::{Fields, text};
 use crate::peer::{LOGIN_BYTES_MAX, MESSAGE_BYTES_MAX, Peer};
@@ -23,12 +26,18 @@ pub(super) const SESSION_STATUS: StatusFlags = StatusFlags::SERVER_STATUS_IN_TRA
     .union(StatusFlags::SERVER_STATUS_NO_BACKSLASH_ESCAPES)
     .union(StatusFlags::from_bits_retain(0x8000));
 
+/// The variable that makes a server report the state that stored code leaves.
+const ASK_FOR_REPORTS: &str = "rds_limits_reports_session";
+const ER_UNKNOWN_SYSTEM_VARIABLE: u16 = 1193;
+
 pub(crate) struct Connection {
     pub(super) peer: Peer,
     pub(super) thread_id: u32,
     pub(super) is_mariadb: bool,
     pub(super) status: StatusFlags,
-    pub(super) initial_status: StatusFlags,
+    welcome: Arc<Welcome<StatusFlags>>,
+    /// Whether the server has said that stored code has left state in the session.
+    pub(super) has_session_state: bool,
     /// The session variables as they were after the login. A connection reset may not restore them.
     pub(super) initial: Variables,
     /// The SQL of the server's `init_connect` and of the proxy's init query. A connection reset undoes their effects, so they must
@@ -53,19 +62,41 @@ impl Connection {
 
     /// Reads a command's response: the second half of `call`, for pipelined commands.
     pub(super) async fn response_to(&mut self, command: u8) -> Result<BytesMut> {
-        let mut response = Response::to(command);
         let mut kept = BytesMut::new();
-        while response.next != Next::Nothing {
-            let kind = response.next;
-            let packet = read(&mut self.peer, MESSAGE_BYTES_MAX).await?;
-            error_in(&packet).map_or(Ok(()), Err)?;
-            response.feed(&packet)?;
+        let keep = |kind, packet: BytesMut| {
             if matches!(kind, Next::Row | Next::Prepared) && !is_eof(&packet) {
                 kept = packet;
             }
+        };
+        self.read_response(command, keep).await?;
+        Ok(kept)
+    }
+
+    /// Runs a query that the proxy itself issues, and returns all packets of its response.
+    pub(super) async fn packets_of(&mut self, sql: &str) -> Result<Vec<BytesMut>> {
+        let mut packets = Vec::new();
+        put_command(&mut self.peer, com::QUERY, sql.as_bytes());
+        self.read_response(com::QUERY, |_, packet| packets.push(packet))
+            .await?;
+        Ok(packets)
+    }
+
+    async fn read_response(
+        &mut self,
+        command: u8,
+        mut take: impl FnMut(Next, BytesMut),
+    ) -> Result<()> {
+        let mut response = Response::to(command);
+        while response.next != Next::Nothing {
+            let kind = response.next;
+            let mut packet = read(&mut self.peer, MESSAGE_BYTES_MAX).await?;
+            error_in(&packet).map_or(Ok(()), Err)?;
+            response.feed(&mut packet)?;
+            take(kind, packet);
         }
         self.status = response.status.unwrap_or(self.status) & SESSION_STATUS;
-        Ok(kept)
+        self.has_session_state = response.has_session_state;
+        Ok(())
     }
 
     /// Selects the values of SQL expressions, unaffected by `character_set_results` and `sql_select_limit`.
@@ -94,6 +125,10 @@ impl Connection {
 
     /// Runs the init query, and notes the state that each session begins with.
     async fn initialize(&mut self, init_query: &[u8]) -> Result<()> {
+        let mut account = ring::digest::Context::new(&ring::digest::SHA256);
+        for packet in self.packets_of("SHOW GRANTS").await? {
+            account.update(&packet);
+        }
         let mut facts = self
             .select(&["@@max_connections", "@@init_connect", "CURRENT_ROLE()"])
             .await?
@@ -109,10 +144,7 @@ impl Connection {
         ];
 
         if self.is_mariadb {
-            self.set_role = match facts.next().flatten() {
-                Some(role) => format!("SET ROLE `{}`", text(&role).replace('`', "``")).into_bytes(),
-                None => b"SET ROLE NONE".to_vec(),
-            };
+            self.set_role = self.set_role_to(facts.next().flatten().as_deref());
         }
         self.run_script(init_query).await?;
         let names = CHARACTER_SET
@@ -121,7 +153,27 @@ impl Connection {
             .map(str::to_owned)
             .collect();
         self.initial = self.read_variables(&names).await?;
-        self.initial_status = self.status;
+        match self
+            .call(com::QUERY, format!("SET {ASK_FOR_REPORTS}=1").as_bytes())
+            .await
+        {
+            Ok(_) => {
+                _ = self
+                    .initial
+                    .insert(ASK_FOR_REPORTS.to_owned(), "1".to_owned())
+            }
+            // The server has not restarted since an upgrade of Quorate, or has no plugin.
+            Err(Failure::Server {
+                number: ER_UNKNOWN_SYSTEM_VARIABLE,
+                ..
+            }) => {}
+            Err(failure) => return Err(failure),
+        }
+        self.welcome = Arc::new(Welcome {
+            began: self.welcome.began,
+            account_digest: account.finish().as_ref().to_vec(),
+            greeting: self.status,
+        });
         Ok(())
     }
 
@@ -162,6 +214,12 @@ impl Drop for Connection {
 
 impl Server for Connection {
     type Cache = ();
+    /// The status flags of a new session.
+    type Greeting = StatusFlags;
+
+    fn welcome(&self) -> &Arc<Welcome<StatusFlags>> {
+        &self.welcome
+    }
 
     fn plain_login(user: &str) -> Login {
         Login {
@@ -177,6 +235,7 @@ impl Server for Connection {
         login: &Login,
         password: &str,
     ) -> Result<Self> {
+        let began = Instant::now();
         let mut peer = Peer::connect(address).await?;
         let greeting = read(&mut peer, LOGIN_BYTES_MAX).await?;
         error_in(&greeting).map_or(Ok(()), Err)?;
@@ -215,7 +274,12 @@ impl Server for Connection {
             thread_id,
             is_mariadb: version.contains("MariaDB"),
             status: StatusFlags::empty(),
-            initial_status: StatusFlags::empty(),
+            welcome: Arc::new(Welcome {
+                began,
+                account_digest: Vec::new(),
+                greeting: StatusFlags::empty(),
+            }),
+            has_session_state: false,
             initial: Variables::new(),
             scripts: Vec::new(),
             is_used: false,

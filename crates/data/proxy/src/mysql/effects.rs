@@ -15,6 +15,7 @@ const VARIABLES_MAX: usize = 1_000;
 pub(super) struct Effects {
     pub(super) variables: BTreeSet<String>,
     pub(super) changes_database: bool,
+    pub(super) changes_role: bool,
     pub(super) pin: Option<&'static str>,
     /// Whether the query sets state for the next transaction, although the server reports no open transaction.
     pub(super) prepares_transaction: bool,
@@ -36,13 +37,19 @@ pub(super) struct Effects {
 impl Effects {
     pub(super) fn of(sql: &[u8]) -> Effects {
         let mut effects = Effects::default();
-        let has_at_sign = sql.contains(&b'@');
         let mut lexer = Lexer::new(sql, Protocol::Mysql);
         let mut previous = END;
         let mut buffer = WordBuffer::default();
+        let has_system_variable = memchr::memmem::find(sql, b"@@").is_some();
+        let mut verb = END;
+        // Whether an earlier statement of this query has replaced the session's diagnostics, and its count of found rows.
+        let (mut has_run, mut has_selected) = (false, false);
         while let Some(token) = lexer.next() {
             let word = token.lower(&mut buffer);
             if previous == END && token != END {
+                has_run |= verb != END || token.is_any(&["create", "alter"]);
+                has_selected |= verb.is("select");
+                verb = token;
                 effects.statement(word, lexer.clone());
             }
             let is_call = || lexer.peek() == Token::Symbol(b'(');
@@ -66,16 +73,17 @@ impl Effects {
                 }
                 (_, b"call" | b"returning") => effects.hides_insert_id = true,
                 (_, b"sql_calc_found_rows") => effects.counts_rows = true,
-                (_, b"found_rows" | b"row_count") => {
-                    effects.reads_counts |= is_call() && !effects.may_commit
+                (_, b"row_count") => effects.reads_counts |= is_call() && !has_run,
+                (_, b"found_rows") => {
+                    effects.reads_counts |= is_call() && !has_selected && !effects.may_commit
                 }
-                (_, b"warnings" | b"errors") => {
+                (_, b"warnings" | b"errors") if !has_run && verb.is("show") => {
                     effects.reads_warnings |= previous.is("show") || previous == Token::Symbol(b')')
                 }
-                (_, b"warning_count" | b"error_count") => effects.reads_warnings |= has_at_sign,
-                (_, b"diagnostics") => {
-                    effects.reads_warnings |= previous.is_any(&["get", "current"])
+                (_, b"warning_count" | b"error_count") if !has_run => {
+                    effects.reads_warnings |= has_system_variable
                 }
+                (_, b"diagnostics") if !has_run => effects.reads_warnings |= verb.is("get"),
                 _ => {}
             }
             previous = token;
@@ -182,7 +190,10 @@ impl Effects {
                 self.add(&CHARACTER_SET)
             }
             "identity" => self.add(&["last_insert_id"]),
-            "role" | "resource" | "authorization" => self.pin = Some("SET ROLE"),
+            "role" => self.changes_role = true,
+            "resource" | "authorization" => {
+                self.pin = Some("SET RESOURCE GROUP or SESSION AUTHORIZATION")
+            }
             "timestamp" | "insert_id" | "rand_seed1" | "rand_seed2" | "gtid_next" | "profiling"
             | "optimizer_trace" => self.pin = Some("a variable that cannot be copied"),
             name if self.variables.len() < VARIABLES_MAX

@@ -2,6 +2,7 @@
 
 mod command;
 mod connection;
+mod diagnostics;
 mod effects;
 mod login;
 mod packet;

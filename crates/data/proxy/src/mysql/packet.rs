@@ -149,6 +149,10 @@ pub(super) fn error_in(packet: &[u8]) -> Option<Failure> {
 
 /// An OK or EOF packet.
 pub(super) struct End {
+    /// The value of `ROW_COUNT()` after the statement.
+    pub(super) row_count: i64,
+    /// The offset of the status flags in the packet.
+    pub(super) status_at: usize,
     pub(super) status: StatusFlags,
     pub(super) has_warnings: bool,
     pub(super) has_insert_id: bool,
@@ -157,18 +161,21 @@ pub(super) struct End {
 impl End {
     pub(super) fn parse(packet: &[u8]) -> Result<End> {
         let mut fields = Fields(packet);
-        let (insert_id, status, warnings) = if fields.byte()? == EOF {
-            let warnings = fields.u16_le()?;
-            (0, fields.u16_le()?, warnings)
+        let (row_count, insert_id, warnings) = if fields.byte()? == EOF {
+            (-1, 0, Some(fields.u16_le()?))
         } else {
-            let _affected_rows = fields.encoded_integer()?;
             (
+                fields.encoded_integer()?.cast_signed(),
                 fields.encoded_integer()?,
-                fields.u16_le()?,
-                fields.u16_le()?,
+                None,
             )
         };
+        let status_at = packet.len() - fields.0.len();
+        let status = fields.u16_le()?;
+        let warnings = warnings.map_or_else(|| fields.u16_le(), Ok)?;
         Ok(End {
+            row_count,
+            status_at,
             status: StatusFlags::from_bits_retain(status),
             has_warnings: warnings > 0,
             has_insert_id: insert_id > 0,

@@ -6,6 +6,9 @@ use super::packet::{EOF, ERR, End, LOCAL_INFILE, OK, com, is_eof};
 use crate::failure::Result;
 use crate::fields::Fields;
 
+/// The status flag, in the low byte, by which `module/session_reports.h` of `data/mysql` says that stored code has left state.
+const HAS_SESSION_STATE: u8 = 0x04;
+
 /// The kind of packet expected next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Next {
@@ -30,6 +33,8 @@ pub(super) struct Response {
     pub(super) has_succeeded: bool,
     pub(super) has_warnings: bool,
     pub(super) has_insert_id: bool,
+    pub(super) has_session_state: bool,
+    pub(super) row_count: i64,
 }
 
 impl Response {
@@ -48,14 +53,17 @@ impl Response {
             has_succeeded: false,
             has_warnings: false,
             has_insert_id: false,
+            has_session_state: false,
+            row_count: -1,
         }
     }
 
-    pub(super) fn feed(&mut self, packet: &[u8]) -> Result<()> {
+    /// Reads the next packet, and clears the flag in it that is meant for the proxy.
+    pub(super) fn feed(&mut self, packet: &mut [u8]) -> Result<()> {
         let mut fields = Fields(packet);
         self.next = match (self.next, fields.byte()?) {
             (_, ERR) => {
-                (self.has_failed, self.status) = (true, None);
+                (self.has_failed, self.status, self.row_count) = (true, None, -1);
                 Next::Nothing
             }
             (Next::Result | Next::File, OK | EOF) => self.end(packet)?,
@@ -85,9 +93,12 @@ impl Response {
         Ok(())
     }
 
-    fn end(&mut self, packet: &[u8]) -> Result<Next> {
+    fn end(&mut self, packet: &mut [u8]) -> Result<Next> {
         let end = End::parse(packet)?;
         (self.status, self.has_succeeded) = (Some(end.status), true);
+        self.has_session_state |= packet[end.status_at] & HAS_SESSION_STATE != 0;
+        packet[end.status_at] &= !HAS_SESSION_STATE;
+        self.row_count = end.row_count;
         self.has_warnings |= end.has_warnings;
         self.has_insert_id |= end.has_insert_id;
         Ok(

@@ -10,10 +10,13 @@ use tokio::time::{sleep, timeout};
 
 use super::Connection;
 use super::command::{Command, Held};
+use super::diagnostics::{Answer, Diagnostics};
+use super::effects::Effects;
 use super::login::{Claim, Handshake};
-use super::packet::{com, put_error, put_ok, take};
+use super::packet::{com, put, put_error, put_ok, take};
 use super::statements::Statements;
 use super::variables::Variables;
+use crate::admission::Welcome;
 use crate::failure::{Failure, Result};
 use crate::fields::{Fields, text};
 use crate::peer::{MESSAGE_BYTES_MAX, Peer};
@@ -21,7 +24,7 @@ use crate::pool::{Login, ServerStatus};
 use crate::registry::Client;
 use crate::shared::{LOGIN_WITHIN, Server, Shared};
 
-/// How long a client keeps its connection for a following SHOW WARNINGS or ROW_COUNT(). Their values cannot be moved to another
+/// How long a client keeps its connection for a statement that reads its diagnostics. Only the commonest of those work on another
 /// connection.
 const LINGER: Duration = Duration::from_millis(20);
 
@@ -31,8 +34,12 @@ struct Session<'a> {
     peer: &'a mut Peer,
     /// The client's login, with its current database.
     login: Arc<Login>,
+    welcome: Arc<Welcome<StatusFlags>>,
+    diagnostics: Diagnostics,
     status: StatusFlags,
     variables: Variables,
+    /// The SQL that sets the role which a routine has given the session.
+    set_role: Option<Vec<u8>>,
     statements: Statements,
     held: Option<Held>,
     last_lease: u64,
@@ -55,13 +62,18 @@ pub(super) async fn serve(
     )
     .await
     .map_err(io::Error::from)??;
+    let login = Arc::new(login);
+    let welcome = shared.admit(client.role, peer, &login).await?;
     let mut session = Session {
         shared,
         client,
         peer,
-        login: Arc::new(login),
+        login,
+        welcome,
+        diagnostics: Diagnostics::default(),
         status: StatusFlags::empty(),
         variables: Variables::new(),
+        set_role: None,
         statements: Statements::default(),
         held: None,
         last_lease: 0,
@@ -88,6 +100,9 @@ pub(super) async fn serve(
                 .await
                 .map_err(io::Error::from)??;
                 session.login = Arc::new(login);
+                session.welcome = shared
+                    .admit(client.role, session.peer, &session.login)
+                    .await?;
                 session.begin().await?;
             }
             _ => session.perform(&command).await?,
@@ -104,7 +119,7 @@ fn refusal(number: u16, message: &str) -> Failure {
 }
 
 impl Session<'_> {
-    /// Starts a fresh session. Borrows a connection once, so that the server can reject the user or the database.
+    /// Starts a fresh session.
     async fn begin(&mut self) -> Result<()> {
         self.statements.clear();
         if let Some(held) = &mut self.held
@@ -115,13 +130,9 @@ impl Session<'_> {
         self.release().await;
         self.client.detach();
         (self.held, self.loss, self.last_lease, self.variables) = (None, None, 0, Variables::new());
+        self.set_role = None;
         self.client.set_user(&self.login.user);
-        let mut lease = self
-            .shared
-            .borrow(self.client, self.peer, &self.login, 0)
-            .await?;
-        self.status = lease.connection().initial_status;
-        lease.release();
+        (self.status, self.diagnostics) = (self.welcome.greeting, Diagnostics::default());
         put_ok(self.peer, self.status);
         Ok(())
     }
@@ -196,9 +207,18 @@ impl Session<'_> {
     }
 
     async fn save_state(&mut self, held: &mut Held) -> Result<()> {
+        let has_warnings = std::mem::take(&mut held.has_warnings);
+        if has_warnings {
+            self.diagnostics.warnings = held.lease.connection().packets_of("SHOW WARNINGS").await?;
+        }
         self.left_diagnostics = held.has_own_diagnostics
+            && !has_warnings
             && held.changed_variables.is_empty()
+            && !held.has_reported_state
             && !held.has_changed_database;
+        if held.has_reported_state {
+            self.read_report(held).await?;
+        }
         if !held.changed_variables.is_empty() {
             let connection = held.lease.connection();
             self.variables
@@ -209,8 +229,40 @@ impl Session<'_> {
             if login != self.login && !self.statements.is_empty() {
                 held.pin = Some("prepared statements of another database");
             }
+            if login != self.login && self.set_role.is_some() {
+                held.pin = Some("a database that may be open only to its role");
+            }
             (self.login, held.lease.login) = (login.clone(), login);
         }
+        Ok(())
+    }
+
+    /// Asks the server what stored code has left in the session.
+    async fn read_report(&mut self, held: &mut Held) -> Result<()> {
+        const IMMOVABLE: &[u8] = b"!";
+        let connection = held.lease.connection();
+        let found = connection
+            .select(&["@@rds_limits_session_state", "CURRENT_ROLE()"])
+            .await?;
+        let [Some(report), role] = &found[..] else {
+            return Err(Failure::Protocol("the server's response was not expected"));
+        };
+        let effects = Effects::of(report);
+        if effects.changes_role {
+            self.set_role = Some(connection.set_role_to(role.as_deref()));
+        }
+        // The server reads the role's name in the character set of the login.
+        let is_role_movable = self.set_role.as_ref().is_none_or(|sql| sql.is_ascii());
+        if report == IMMOVABLE
+            || effects.pin.is_some()
+            || effects.prepares_transaction
+            || !is_role_movable
+        {
+            held.pin = Some("state that a routine, trigger or view has made");
+        }
+        held.changed_variables.extend(effects.variables);
+        // Only a reset ends the report.
+        self.last_lease = 0;
         Ok(())
     }
 
@@ -219,7 +271,13 @@ impl Session<'_> {
         loop {
             let mut lease = self
                 .shared
-                .borrow(self.client, self.peer, &self.login, self.last_lease)
+                .borrow(
+                    self.client,
+                    self.peer,
+                    &self.login,
+                    &self.welcome,
+                    self.last_lease,
+                )
                 .await?;
             let is_continued =
                 lease.previous == Some(std::mem::replace(&mut self.last_lease, lease.number));
@@ -228,10 +286,11 @@ impl Session<'_> {
             if !is_continued
                 && (std::mem::replace(&mut connection.is_used, true)
                     || !self.variables.is_empty()
+                    || self.set_role.is_some()
                     || connection.status != self.status)
             {
                 tokio::select! {
-                    restored = connection.restore(&self.variables, self.status) => match restored {
+                    restored = connection.restore(&self.variables, self.set_role.as_deref(), self.status) => match restored {
                         Err(failure) if failure.is_server_away() => continue,
                         other => other?,
                     },
@@ -255,6 +314,12 @@ impl Session<'_> {
 
     async fn perform(&mut self, command: &Command) -> Result<()> {
         if !command.effects.reads_counts && !command.effects.reads_warnings {
+            // The statement replaces the warnings, so they need not be saved.
+            if command.runs_sql()
+                && let Some(held) = &mut self.held
+            {
+                held.has_warnings = false;
+            }
             self.release().await;
         }
         if command.code == com::LONG_DATA && (self.loss.is_some() || command.statement.is_none()) {
@@ -305,14 +370,26 @@ impl Session<'_> {
                 },
             };
             let held = self.held.insert(held);
-            if effects.reads_counts && !held.has_own_diagnostics {
-                held.pin = Some("ROW_COUNT() or FOUND_ROWS() outside a transaction");
-                put_error(
-                    self.peer,
-                    &Failure::Unsupported("ROW_COUNT() or FOUND_ROWS() of an earlier transaction"),
-                );
-                return Ok(());
+            let mut replaced = None;
+            match if held.has_own_diagnostics {
+                Ok(None)
+            } else {
+                self.diagnostics.answer(command)
+            } {
+                Ok(None) => {}
+                Ok(Some(Answer::Query(sql))) => replaced = Some(Command::query(&sql)),
+                Ok(Some(Answer::Packets(packets))) => {
+                    packets.iter().for_each(|packet| put(self.peer, packet));
+                    self.diagnostics.row_count = -1;
+                    return Ok(());
+                }
+                Err(refusal) => {
+                    held.pin = Some("a row count or warnings read outside their transaction");
+                    put_error(self.peer, &refusal);
+                    return Ok(());
+                }
             }
+            let command = replaced.as_ref().unwrap_or(command);
             let commits_itself = !held.in_transaction()
                 && self.status.contains(StatusFlags::SERVER_STATUS_AUTOCOMMIT);
             let mut server = held.lease.server.clone();
@@ -323,6 +400,12 @@ impl Session<'_> {
                 outcome = held.run(command, self.peer, &mut self.statements, idle_max) => outcome,
             };
             self.status = held.lease.connection().status;
+            if let Some(row_count) = held.row_count.take() {
+                self.diagnostics = Diagnostics {
+                    row_count,
+                    warnings: Vec::new(),
+                };
+            }
             match outcome {
                 Err(failure) if failure.is_server_away() => {
                     tracing::debug!(%failure, "a command was interrupted")

@@ -63,6 +63,35 @@ fn variables_follow_and_other_state_pins() {
 }
 
 #[test]
+fn only_the_first_statement_reads_the_diagnostics_of_an_earlier_query() {
+    for (sql, counts, warnings) in [
+        ("select row_count()", true, false),
+        ("update t set a = 1; select row_count()", false, false),
+        ("update t set a = 1; select found_rows()", true, false),
+        ("select 1; select found_rows()", false, false),
+        ("show count(*) warnings", false, true),
+        ("select @@session.warning_count", false, true),
+        (
+            "select count(*) errors from t where error_count > 0 and a = '@'",
+            false,
+            false,
+        ),
+        (
+            "create procedure p() get diagnostics n = number",
+            false,
+            false,
+        ),
+    ] {
+        let effects = Effects::of(sql.as_bytes());
+        assert_eq!(
+            (effects.reads_counts, effects.reads_warnings),
+            (counts, warnings),
+            "{sql}"
+        );
+    }
+}
+
+#[test]
 fn an_execution_without_types_gets_the_last_ones() {
     let mut statements = with_one_parameter();
     let head = &[1, 0, 0, 0, 0, 1, 0, 0, 0, 0][..];
@@ -104,7 +133,7 @@ proptest! {
         let mut response = Response::to(command);
         let mut statements = with_one_parameter();
         for packet in &packets {
-            prop_assert!(response.feed(packet).is_err() || response.next != Next::Packets(0));
+            prop_assert!(response.feed(&mut packet.clone()).is_err() || response.next != Next::Packets(0));
             for claim in [Claim::parse(packet), Claim::parse_change(packet, &Default::default())].into_iter().flatten() {
                 prop_assert!(!claim.login.user.contains('\0') && !claim.login.database.contains(&0));
             }

@@ -50,14 +50,30 @@ impl Connection {
             .collect())
     }
 
+    /// The SQL that sets a role, given as `CURRENT_ROLE()` returns it. MySQL's is a list that is quoted already.
+    pub(super) fn set_role_to(&self, role: Option<&[u8]>) -> Vec<u8> {
+        match role {
+            Some(role) if self.is_mariadb => {
+                format!("SET ROLE `{}`", text(role).replace('`', "``")).into_bytes()
+            }
+            Some(roles) => [b"SET ROLE ", roles].concat(),
+            None => b"SET ROLE NONE".to_vec(),
+        }
+    }
+
     /// Resets a server connection's session state from its last client, and sets that of the next client.
     pub(super) async fn restore(
         &mut self,
         variables: &Variables,
+        set_role: Option<&[u8]>,
         status: StatusFlags,
     ) -> Result<()> {
         put_command(&mut self.peer, com::RESET_CONNECTION, b"");
-        put_command(&mut self.peer, com::QUERY, &self.set_role);
+        put_command(
+            &mut self.peer,
+            com::QUERY,
+            set_role.unwrap_or(&self.set_role),
+        );
         self.response_to(com::RESET_CONNECTION).await?;
         self.response_to(com::QUERY).await?;
         self.prepared.clear();

@@ -30,6 +30,14 @@ pub(crate) struct ServerWatch {
 }
 
 impl ServerWatch {
+    pub(super) fn new(address: SocketAddr, route: &watch::Sender<Route>) -> ServerWatch {
+        ServerWatch {
+            address,
+            epoch: route.borrow().epoch,
+            route: route.subscribe(),
+        }
+    }
+
     pub(crate) fn standing(&mut self) -> ServerStatus {
         let route = self.route.borrow_and_update();
         let lists = [
@@ -79,11 +87,7 @@ impl<C: Pooled> Lease<C> {
         *state.lent.entry(address).or_default() += 1;
         state.connecting += usize::from(connection.is_none());
         state.usage.borrows += 1;
-        let server = ServerWatch {
-            address,
-            epoch: pool.route.borrow().epoch,
-            route: pool.route.subscribe(),
-        };
+        let server = ServerWatch::new(address, &pool.route);
         Lease {
             pool: pool.clone(),
             login,
@@ -108,14 +112,6 @@ impl<C: Pooled> Lease<C> {
         drop(state);
         self.connection = Some(Box::new(connection));
         self.pool.dispatch();
-    }
-
-    /// Records that the borrowed connection's server accepts no connections, so that the pool avoids it.
-    pub(crate) fn found_down(&self) {
-        self.pool
-            .state()
-            .failed
-            .insert(self.server.address, Instant::now());
     }
 
     pub(crate) fn connection(&mut self) -> &mut C {

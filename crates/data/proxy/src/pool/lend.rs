@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use tokio::sync::{Notify, oneshot, watch};
 
-use super::lease::Lease;
+use super::lease::{Lease, ServerWatch};
 use super::state::{Grant, Login, Pooled, State, Usage, Waiter};
 use crate::config::{Config, Route};
 use crate::failure::{Failure, Result};
@@ -34,9 +34,9 @@ impl<C: Pooled> Pool<C> {
         self.state.lock().expect("no holder of the lock panics")
     }
 
-    pub(crate) fn configure(self: &Arc<Self>, share: f64, route: Route) {
+    pub(crate) fn configure(self: &Arc<Self>, share: f64, gateways: usize, route: Route) {
         let mut state = self.state();
-        state.share = share;
+        (state.share, state.gateways) = (share, gateways.max(1));
         if *self.route.borrow() != route {
             let is_same_epoch = self.route.borrow().epoch == route.epoch;
             state
@@ -115,6 +115,18 @@ impl<C: Pooled> Pool<C> {
             drop(state);
             drop(waiter.reply.send(lease));
         }
+    }
+
+    /// The server for a connection outside the pool; none while there is no target.
+    pub(crate) fn best_server(&self) -> Option<ServerWatch> {
+        let state = self.state();
+        let address = state.best_of(&self.route.borrow().targets)?;
+        Some(ServerWatch::new(address, &self.route))
+    }
+
+    /// Records that a server accepts no connections, so that the pool avoids it.
+    pub(crate) fn found_down(&self, server: SocketAddr) {
+        self.state().failed.insert(server, Instant::now());
     }
 
     pub(crate) fn has_waiters(&self) -> bool {

@@ -88,6 +88,7 @@ pub(super) struct State<C, R> {
     pub(super) logged_pins: BTreeMap<(String, String), Instant>,
     pub(super) server_max: usize,
     pub(super) share: f64,
+    pub(super) gateways: usize,
     /// Connections whose last borrow has this sequence number or a lower one are stale, and are not reused.
     pub(super) stale_up_to: u64,
     pub(super) usage: Usage,
@@ -104,6 +105,7 @@ impl<C: Pooled, R> State<C, R> {
             logged_pins: BTreeMap::new(),
             server_max: 0,
             share: 1.0,
+            gateways: 1,
             stale_up_to: 0,
             usage: Usage::default(),
         }
@@ -111,7 +113,7 @@ impl<C: Pooled, R> State<C, R> {
 
     /// The maximum number of connections to one server.
     pub(super) fn limit(&self) -> usize {
-        let usable = self.server_max.saturating_sub(RESERVED_CONNECTIONS);
+        let usable = self.server_max.saturating_sub(RESERVED_CONNECTIONS) / self.gateways;
         ((self.server_max as f64 * self.share).round() as usize)
             .min(usable)
             .max(1)
@@ -124,6 +126,14 @@ impl<C: Pooled, R> State<C, R> {
                 .iter()
                 .filter(|idle| idle.server == server)
                 .count()
+    }
+
+    /// The server for the next new connection.
+    pub(super) fn best_of(&self, targets: &[SocketAddr]) -> Option<SocketAddr> {
+        targets
+            .iter()
+            .copied()
+            .min_by_key(|server| (self.failed.get(server), self.open_to(*server)))
     }
 
     /// Takes an idle connection. Prefers the one that this client borrowed last, which needs no reset.
@@ -155,11 +165,7 @@ impl<C: Pooled, R> State<C, R> {
                 return Some((self.waiters.remove(at)?, Grant::Reuse(idle)));
             }
         }
-        let mut server = targets
-            .iter()
-            .copied()
-            .min_by_key(|server| (self.failed.get(server), self.open_to(*server)))
-            .filter(|_| may_connect)?;
+        let mut server = self.best_of(targets).filter(|_| may_connect)?;
         if self.open_to(server) >= self.limit() {
             server = self.idle.first()?.server;
             self.idle.remove(0);

@@ -55,7 +55,7 @@ fn granted(lending: Pin<&mut impl Future<Output = Result<Lease<Fake>>>>) -> Opti
 /// A pool of one connection, which the user `app` has borrowed.
 fn full() -> (Arc<Pool<Fake>>, Lease<Fake>) {
     let pool = Pool::new();
-    pool.configure(0.01, route(1));
+    pool.configure(0.01, 1, route(1));
     let lease = granted(pin!(pool.lend(&login("app")))).unwrap();
     (pool, lease)
 }
@@ -104,6 +104,7 @@ fn a_drain_lets_transactions_end_and_holds_new_ones_for_the_next_server() {
     let ((pool, mut lease), app) = (full(), login("app"));
     pool.configure(
         1.0,
+        1,
         Route {
             draining: vec![server(1)],
             ..Route::default()
@@ -114,7 +115,7 @@ fn a_drain_lets_transactions_end_and_holds_new_ones_for_the_next_server() {
     assert_eq!(lease.server.standing(), ServerStatus::Draining);
     lease.release();
     assert!(granted(waiting.as_mut()).is_none() && !pool.uses(server(1)));
-    pool.configure(1.0, route(2));
+    pool.configure(1.0, 1, route(2));
     assert_eq!(granted(waiting).unwrap().server.address, server(2));
 }
 
@@ -123,10 +124,18 @@ fn a_new_epoch_ends_leases_at_the_same_address() {
     let (pool, mut lease) = full();
     pool.configure(
         1.0,
+        1,
         Route {
             epoch: route(1).epoch.next(),
             ..route(1)
         },
     );
     assert_eq!(lease.server.standing(), ServerStatus::Gone);
+}
+
+#[test]
+fn the_pools_of_all_gateways_together_leave_ten_connections_free() {
+    let mut state = state::State::<Fake, ()>::new();
+    (state.server_max, state.share, state.gateways) = (100, 0.5, 2);
+    assert_eq!(state.limit(), 45);
 }

@@ -1,8 +1,8 @@
 //! A connection to a PostgreSQL server.
 
-use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
 use postgres_protocol::authentication::md5_hash;
@@ -11,8 +11,10 @@ use postgres_protocol::authentication::sasl::{ChannelBinding, ScramSha256};
 use super::message::{
     SSL_REQUEST, VERSION_3, auth, columns, put, put_error, put_untagged, read, server_error,
 };
+use super::report::{ASK_FOR_REPORTS, Report};
 use super::scram::Keys;
 use super::session::ServerState;
+use crate::admission::Welcome;
 use crate::failure::{Failure, Result};
 use crate::fields::{Fields, text};
 use crate::peer::Peer;
@@ -20,46 +22,19 @@ use crate::pool::{Login, Pooled};
 use crate::registry::Client;
 use crate::shared::{Server, Shared};
 
+/// Reads the server's connection limit, and the settings that the role and the database give each new session.
+const FACTS: &str = "SELECT pg_catalog.current_setting('max_connections'), pg_catalog.sha256(pg_catalog.textsend(ARRAY(\
+SELECT s::pg_catalog.text FROM pg_catalog.pg_db_role_setting s \
+WHERE setrole IN (0, (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = SESSION_USER)) \
+AND setdatabase IN (0, (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())) \
+ORDER BY setrole, setdatabase)::pg_catalog.text))";
+
 pub(crate) struct Connection {
     pub(super) peer: Peer,
     pub(super) state: ServerState,
     pub(super) cancel_key: Bytes,
-    /// The `ParameterStatus` messages from the server connection's login, except that of `application_name`.
-    pub(super) greeting: Arc<BytesMut>,
+    welcome: Arc<Welcome<BytesMut>>,
     connections_max: usize,
-}
-
-/// Data cached across sessions to make logins cheap.
-#[derive(Default)]
-pub(crate) struct Cache {
-    pub(super) keys: Keys,
-    /// The `ParameterStatus` messages of open server connections, so that a client's login need not wait for a free connection.
-    greetings: Mutex<HashMap<(SocketAddr, Login), Weak<BytesMut>>>,
-}
-
-impl Cache {
-    pub(super) fn greeting(&self, servers: &[SocketAddr], login: &Login) -> Option<Arc<BytesMut>> {
-        let greetings = self.greetings.lock().expect("no holder of the lock panics");
-        servers
-            .iter()
-            .find_map(|server| greetings.get(&(*server, login.clone()))?.upgrade())
-    }
-
-    fn share_greeting(
-        &self,
-        server: SocketAddr,
-        login: &Login,
-        greeting: BytesMut,
-    ) -> Arc<BytesMut> {
-        let known = self
-            .greeting(&[server], login)
-            .filter(|known| **known == greeting);
-        let greeting = known.unwrap_or_else(|| Arc::new(greeting));
-        let mut greetings = self.greetings.lock().expect("no holder of the lock panics");
-        greetings.retain(|_, known| known.strong_count() > 0);
-        greetings.insert((server, login.clone()), Arc::downgrade(&greeting));
-        greeting
-    }
 }
 
 impl Pooled for Connection {
@@ -79,7 +54,13 @@ impl Drop for Connection {
 }
 
 impl Server for Connection {
-    type Cache = Cache;
+    type Cache = Keys;
+    /// The `ParameterStatus` messages of a login, except that of `application_name`.
+    type Greeting = BytesMut;
+
+    fn welcome(&self) -> &Arc<Welcome<BytesMut>> {
+        &self.welcome
+    }
 
     fn plain_login(user: &str) -> Login {
         Login {
@@ -95,6 +76,7 @@ impl Server for Connection {
         login: &Login,
         password: &str,
     ) -> Result<Self> {
+        let began = Instant::now();
         let mut peer = Peer::connect(address).await?;
         put_untagged(&mut peer.buffers.output, &[&SSL_REQUEST.to_be_bytes()]);
         if *peer.read_exact(1).await? != *b"S" {
@@ -111,6 +93,7 @@ impl Server for Connection {
                 &login.database,
                 b"\0",
                 &login.options,
+                ASK_FOR_REPORTS,
                 b"\0",
             ],
         );
@@ -119,17 +102,19 @@ impl Server for Connection {
         put(
             &mut peer.buffers.output,
             b'Q',
-            &[init_query.as_bytes(), b"\n;SHOW max_connections\0"],
+            &[init_query.as_bytes(), b"\n;", FACTS.as_bytes(), b"\0"],
         );
         let mut greeting = BytesMut::new();
         let mut cancel_key = Bytes::new();
         let mut last_row = Bytes::new();
+        let mut report = None;
         let mut readies = 0;
         // Read until PostgreSQL's second `ReadyForQuery` message. The first ends the login, and the second ends the query that the
         // proxy sent after it.
         while readies < 2 {
             match read(&mut peer).await? {
                 (b'E', body) => return Err(server_error(&body)),
+                (b'S', body) if let Some(parsed) = Report::parse(&body) => report = Some(parsed),
                 (b'S', body) if !body.starts_with(b"application_name\0") => {
                     put(&mut greeting, b'S', &[&body])
                 }
@@ -139,12 +124,16 @@ impl Server for Connection {
                 _ => {}
             }
         }
-        let [connections_max] = columns(&last_row)?;
+        let [connections_max, account_digest] = columns(&last_row)?;
         Ok(Connection {
             peer,
-            state: ServerState::new(init_query),
+            state: ServerState::new(init_query, report),
             cancel_key,
-            greeting: shared.cache.share_greeting(address, login, greeting),
+            welcome: Arc::new(Welcome {
+                began,
+                account_digest: account_digest.to_vec(),
+                greeting,
+            }),
             connections_max: text(connections_max)
                 .parse()
                 .map_err(|_| Failure::Protocol("max_connections is no number"))?,

@@ -3,7 +3,7 @@
 
 use crate::config::Protocol;
 use crate::fields::text;
-use crate::lexer::{END, Lexer, Token, WordBuffer};
+use crate::lexer::{END, Lexer, LoneCall, Token, WordBuffer};
 
 /// Maximum custom settings (names with a dot) that are tracked for one query, and for one session.
 pub(super) const CUSTOM_SETTINGS_MAX: usize = 256;
@@ -24,6 +24,11 @@ pub(super) struct Effects {
     pub(super) deallocates: Vec<Vec<u8>>,
     pub(super) drops_statements: bool,
     pub(super) reads_sequence: bool,
+    /// Whether the query is only a `SELECT lastval()`.
+    pub(super) is_lastval: bool,
+    pub(super) discards_sequences: bool,
+    /// Whether the query sets a custom setting whose name is not in its text.
+    pub(super) hides_setting: bool,
     /// Whether the query requires the pool to replace its server connections, because idle ones would block it or miss its effect.
     pub(super) renews_pool: bool,
     /// Whether the query's first statement opens a transaction block.
@@ -41,6 +46,8 @@ impl Effects {
             ..Effects::default()
         };
         effects.scan(lexer, false);
+        effects.is_lastval =
+            effects.reads_sequence && LoneCall::of("lastval", sql, Protocol::Postgres).is_some();
         effects
     }
 
@@ -81,7 +88,9 @@ impl Effects {
                     | b"pg_advisory_unlock_shared"
                     | b"pg_advisory_unlock_all",
                 ) => self.removes_state = true,
-                (_, b"lastval" | b"currval") => self.reads_sequence = true,
+                (_, b"lastval" | b"currval") => {
+                    self.reads_sequence |= lexer.peek() == Token::Symbol(b'(')
+                }
                 (_, b"setseed") => self.pin = Some("a random seed"),
                 (_, b"dblink_connect") => self.pin = Some("a dblink connection"),
                 _ => {}
@@ -100,6 +109,8 @@ impl Effects {
             b"load" => self.pin = Some("LOAD"),
             b"discard" | b"deallocate" => {
                 self.removes_state = true;
+                self.discards_sequences |=
+                    verb == b"discard" && rest.peek().is_any(&["all", "sequences"]);
                 rest.eat("prepare");
                 match rest.token() {
                     all if all.is("all") => self.drops_statements = true,
@@ -160,7 +171,7 @@ impl Effects {
                 self.adds_state = true;
                 self.note_setting(name);
             }
-            _ => self.pin = Some("set_config with a computed name"),
+            _ => self.hides_setting = true,
         }
     }
 

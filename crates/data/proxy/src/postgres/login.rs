@@ -161,7 +161,7 @@ async fn authenticate(shared: &Shared<Connection>, peer: &mut Peer, user: &str) 
         PasswordMethod::Default => {
             let first = challenge(peer, auth::SASL, b"SCRAM-SHA-256\0\0").await?;
             let mut fields = Fields(&first);
-            let keys = &shared.cache.keys;
+            let keys = &shared.cache;
             let _mechanism = fields.string()?;
             let _length = fields.u32_be()?;
             let exchange = Exchange::begin(keys, &text(fields.0))?;

@@ -4,6 +4,7 @@ mod connection;
 mod effects;
 mod login;
 mod message;
+mod report;
 mod requests;
 mod responses;
 mod scram;

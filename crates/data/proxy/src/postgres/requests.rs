@@ -8,8 +8,10 @@ use super::effects::{CUSTOM_SETTINGS_MAX, Effects, TOO_MANY_SETTINGS};
 use super::message::{Message, put};
 use super::session::{Attached, Due};
 use super::statements::{Statement, next_serial};
+use crate::config::Protocol;
 use crate::failure::{Failure, Result};
 use crate::fields::Fields;
+use crate::lexer::LoneCall;
 
 const SERVER_STATEMENTS_MAX: usize = 500;
 /// Maximum outstanding responses. Socket backpressure does not bound them, because after an error the server discards messages
@@ -26,9 +28,16 @@ impl Attached<'_> {
         self.progress.is_unsynced |= matches!(message.tag, b'P' | b'B' | b'D' | b'C' | b'E');
         match message.tag {
             b'Q' => {
-                self.note(&Effects::of(fields.string()?), output);
+                let sql = fields.string()?;
+                let effects = Effects::of(sql);
+                let replaced = self.with_carried_lastval(&effects, sql);
+                self.note(&effects, output);
                 self.session.statements.remove(b"");
                 self.end_batch(Due::Query);
+                if let Some(sql) = replaced {
+                    put(output, b'Q', &[&sql, b"\0"]);
+                    return Ok(());
+                }
             }
             b'P' => {
                 let name = fields.string()?;
@@ -39,7 +48,20 @@ impl Attached<'_> {
             }
             b'B' => {
                 let portal = fields.string()?;
-                if let Some(statement) = self.prepared(fields.string()?, output)? {
+                if let Some(mut statement) = self.prepared(fields.string()?, output)? {
+                    let mut definition = Fields(&statement.definition);
+                    if statement.effects.is_lastval
+                        && let Some(sql) =
+                            self.with_carried_lastval(&statement.effects, definition.string()?)
+                    {
+                        let definition = [&sql[..], b"\0", definition.0].concat();
+                        statement = Arc::new(Statement::new(
+                            b"lastval",
+                            &definition,
+                            &self.session.settings,
+                        )?);
+                        self.parse(statement.clone(), None, output);
+                    }
                     self.note(&statement.effects, output);
                     put(
                         output,
@@ -84,6 +106,15 @@ impl Attached<'_> {
         }
         output.extend_from_slice(message.whole);
         Ok(())
+    }
+
+    /// Answers `SELECT lastval()` with the value of an earlier connection, if this one cannot have its own.
+    fn with_carried_lastval(&self, effects: &Effects, sql: &[u8]) -> Option<Vec<u8>> {
+        if !effects.is_lastval || self.server.has_lastval || self.progress.has_run {
+            return None;
+        }
+        let value = format!("'{}'::pg_catalog.int8", self.session.lastval?);
+        Some(LoneCall::of("lastval", sql, Protocol::Postgres)?.replaced(&value))
     }
 
     fn end_batch(&mut self, due: Due) {
@@ -172,6 +203,8 @@ impl Attached<'_> {
     /// statement may commit.
     fn note_opaque(&mut self) {
         self.progress.may_commit |= !self.progress.in_block;
+        self.progress.has_run = true;
+        self.progress.needs_inspection |= self.server.report.is_none();
     }
 
     /// Updates the tracked session and transaction state for a statement that is about to run.
@@ -189,7 +222,16 @@ impl Attached<'_> {
             self.server.settings = None;
         }
         progress.fixed_pin = progress.fixed_pin.or(effects.pin);
-        if effects.reads_sequence && !progress.in_block {
+        progress.has_run = true;
+        let is_reported = self.server.report.is_some();
+        progress.needs_inspection |= !is_reported;
+        if effects.hides_setting && !is_reported {
+            progress.fixed_pin = Some("set_config with a computed name");
+        }
+        if effects.discards_sequences {
+            session.lastval = None;
+        }
+        if effects.reads_sequence && !progress.in_block && !(effects.is_lastval && is_reported) {
             progress.fixed_pin = Some("lastval or currval outside a transaction");
         }
         if session.custom_settings.len() < CUSTOM_SETTINGS_MAX {

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use super::message::{Message, columns, error_field, server_error};
+use super::report::{Lastval, Report};
 use super::session::{Attached, Due};
-use super::settings::PIN;
+use super::settings::{PIN, TEMPORARY_SCHEMA};
 use crate::failure::{Failure, Result};
 use crate::fields::text;
 
@@ -19,6 +20,12 @@ impl Attached<'_> {
             // tells the client more.
             progress.is_closed = progress.has_begun && !server_error(message.body).is_server_away();
             return Ok(progress.is_closed);
+        }
+        if message.tag == b'S'
+            && let Some(report) = Report::parse(message.body)
+        {
+            self.on_report(report);
+            return Ok(false);
         }
         match (progress.due.front(), message.tag) {
             (Some(Due::Restoration | Due::Discard), b'E') => {
@@ -50,6 +57,32 @@ impl Attached<'_> {
             _ => {}
         }
         Ok(true)
+    }
+
+    fn on_report(&mut self, report: Report) {
+        let before = self.server.report.replace(report).unwrap_or_default();
+        let progress = &mut *self.progress;
+        if matches!(
+            progress.due.front(),
+            Some(Due::Restoration | Due::Inspection)
+        ) {
+            return;
+        }
+        progress.needs_inspection |=
+            (report.settings_hash, report.objects) != (before.settings_hash, before.objects);
+        if report.pins != before.pins {
+            progress
+                .fixed_pin
+                .get_or_insert("a library, a random seed or an extension's state");
+        }
+        if report.sequence_reads != before.sequence_reads {
+            self.session.lastval = match report.lastval {
+                Lastval::Value(value) => Some(value),
+                Lastval::Undefined if !self.server.has_lastval => self.session.lastval,
+                Lastval::Undefined | Lastval::Unknown => None,
+            };
+            self.server.has_lastval = report.lastval != Lastval::Undefined;
+        }
     }
 
     fn on_completion(&mut self) -> Result<bool> {
@@ -130,6 +163,8 @@ impl Attached<'_> {
             b'Z' => {
                 progress.due.pop_front();
                 progress.found_pin = progress.inspected.remove(PIN);
+                self.server.has_temporary_schema |=
+                    progress.inspected.remove(TEMPORARY_SCHEMA).is_some();
                 let found = std::mem::take(&mut progress.inspected);
                 self.session.settings = Arc::new(
                     self.session

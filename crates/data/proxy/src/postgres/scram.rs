@@ -14,7 +14,7 @@ const ITERATIONS: NonZeroU32 = NonZeroU32::new(4_096).expect("it is not zero");
 const MALFORMED: Failure = Failure::Protocol("malformed SCRAM message");
 
 /// Each user's password with its derived key: the derivation takes milliseconds.
-pub(super) struct Keys {
+pub(crate) struct Keys {
     salt: [u8; 16],
     by_user: Mutex<HashMap<String, (String, [u8; 32])>>,
 }

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use bytes::Buf;
+use bytes::{Buf, BytesMut};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::Connection;
 use super::login::log_in;
 use super::message::{peek, put, put_error};
 use super::session::{Attached, Phase, Progress, Session, next_request};
+use crate::admission::Welcome;
 use crate::failure::{Failure, Result};
 use crate::peer::{BACKLOG_BYTES, MESSAGE_BYTES_MAX, Peer};
 use crate::pool::{Lease, Login, ServerStatus};
@@ -28,7 +29,7 @@ pub(super) async fn serve(
     client: &Client,
     peer: &mut Peer,
 ) -> Result<()> {
-    let Some((login, mut session)) = Box::pin(greet(shared, client, peer)).await? else {
+    let Some((login, welcome, mut session)) = Box::pin(greet(shared, client, peer)).await? else {
         return Ok(());
     };
     let mut last_lease = 0;
@@ -42,7 +43,10 @@ pub(super) async fn serve(
                 continue;
             }
         }
-        let mut lease = match shared.borrow(client, peer, &login, last_lease).await {
+        let mut lease = match shared
+            .borrow(client, peer, &login, &welcome, last_lease)
+            .await
+        {
             Err(Failure::Canceled) => {
                 cancel_batch(peer, idle_max).await?;
                 continue;
@@ -50,6 +54,13 @@ pub(super) async fn serve(
             other => other?,
         };
         let is_continued = lease.previous.is_none_or(|previous| previous == last_lease);
+        // A server process that has used a temporary table refuses to change `temp_buffers`, even after a reset.
+        if !is_continued
+            && lease.connection().state.has_temporary_schema
+            && session.may_set_temp_buffers(&peer.buffers.input)
+        {
+            continue;
+        }
         last_lease = lease.number;
         client.attach((lease.server.address, lease.connection().cancel_key.clone()));
         let mut progress = Progress::default();
@@ -121,7 +132,7 @@ async fn greet(
     shared: &Shared<Connection>,
     client: &Client,
     peer: &mut Peer,
-) -> Result<Option<(Arc<Login>, Session)>> {
+) -> Result<Option<(Arc<Login>, Arc<Welcome<BytesMut>>, Session)>> {
     let Some(startup) = timeout(LOGIN_WITHIN, log_in(shared, peer))
         .await
         .map_err(io::Error::from)??
@@ -129,20 +140,9 @@ async fn greet(
         return Ok(None);
     };
     let login = Arc::new(startup.login);
-    let known = shared
-        .cache
-        .greeting(&shared.pool(client.role).route.borrow().targets, &login);
-    let greeting = match known {
-        Some(greeting) => greeting,
-        None => {
-            let mut lease = shared.borrow(client, peer, &login, 0).await?;
-            let greeting = lease.connection().greeting.clone();
-            lease.release();
-            greeting
-        }
-    };
+    let welcome = shared.admit(client.role, peer, &login).await?;
     let output = &mut peer.buffers.output;
-    output.extend_from_slice(&greeting);
+    output.extend_from_slice(&welcome.greeting);
     put(
         output,
         b'S',
@@ -154,7 +154,7 @@ async fn greet(
         &[&client.id.to_be_bytes(), &client.secret.to_be_bytes()],
     );
     put(output, b'Z', &[b"I"]);
-    Ok(Some((login, Session::new(&startup.application))))
+    Ok(Some((login, welcome, Session::new(&startup.application))))
 }
 
 /// Relays messages while the client borrows one server connection. Any final phase but `Done` and `Closed` means that the server

@@ -10,6 +10,7 @@ use bytes::{Buf, BytesMut};
 use lru::LruCache;
 
 use super::message::{peek, put};
+use super::report::Report;
 use super::settings::{APPLICATION_NAME, Settings, discard, inspection, restoration};
 use super::statements::{Digest, Statement, Statements};
 use crate::failure::{Failure, Result};
@@ -30,12 +31,20 @@ pub(super) struct ServerState {
     pub(super) has_reported_settings: bool,
     /// The server's prepared statements, each with the sequence number of its Parse.
     pub(super) statements: LruCache<Digest, u64>,
+    /// The server's last report. None if it lacks the module that sends them: its state is then read after every transaction.
+    pub(super) report: Option<Report>,
+    /// Whether the client has used a sequence since the connection's last reset.
+    pub(super) has_lastval: bool,
+    pub(super) has_temporary_schema: bool,
 }
 
 impl ServerState {
-    pub(super) fn new(init_query: String) -> ServerState {
+    pub(super) fn new(init_query: String, report: Option<Report>) -> ServerState {
         ServerState {
             init_query,
+            report,
+            has_lastval: false,
+            has_temporary_schema: false,
             settings: Some(Arc::default()),
             has_reported_settings: false,
             statements: LruCache::unbounded(),
@@ -50,6 +59,8 @@ pub(super) struct Session {
     pub(super) settings: Arc<Settings>,
     pub(super) custom_settings: BTreeSet<String>,
     pub(super) statements: Statements,
+    /// The value of `lastval()`, if it is known. No SQL can give it to another connection.
+    pub(super) lastval: Option<i64>,
 }
 
 impl Session {
@@ -63,6 +74,15 @@ impl Session {
             initial,
             ..Session::default()
         }
+    }
+
+    /// Whether the session's settings, or its waiting requests, name `temp_buffers`.
+    pub(super) fn may_set_temp_buffers(&self, requests: &[u8]) -> bool {
+        const NAME: &str = "temp_buffers";
+        self.settings.contains_key(NAME)
+            || requests
+                .windows(NAME.len())
+                .any(|part| part.eq_ignore_ascii_case(NAME.as_bytes()))
     }
 }
 
@@ -118,6 +138,8 @@ pub(super) enum Phase {
 pub(super) struct Progress {
     pub(super) due: VecDeque<Due>,
     pub(super) has_begun: bool,
+    /// Whether a statement of the client has been sent.
+    pub(super) has_run: bool,
     /// Whether the client's requests are held until its settings have been restored on the connection.
     pub(super) awaits_restoration: bool,
     /// Whether the server has reported a changed setting, even one that lasts only for the transaction.
@@ -198,6 +220,7 @@ impl Attached<'_> {
             return;
         }
         server.statements.clear();
+        server.has_lastval = false;
         let script = server.init_query.clone();
         // The cheap connection reset (`discard`) sends no `Sync`, so its `ParameterStatus` messages would look like responses to
         // the client. Use it only if it changes no setting that the server reports.

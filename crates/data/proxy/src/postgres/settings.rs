@@ -8,12 +8,17 @@ pub(super) type Settings = BTreeMap<String, String>;
 pub(super) const APPLICATION_NAME: &str = "application_name";
 /// The pseudo setting name under which the session inspection query returns a reason to pin the connection.
 pub(super) const PIN: &str = "";
+/// The pseudo setting name under which that query says that the server's process has made temporary objects.
+pub(super) const TEMPORARY_SCHEMA: &str = " ";
 
 /// `DISCARD ALL`, in a form that a transaction block allows.
 const RESET: &str = "RESET ROLE;RESET ALL;CLOSE ALL;DEALLOCATE ALL;UNLISTEN *;DISCARD TEMP;DISCARD SEQUENCES;SELECT pg_catalog.pg_advisory_unlock_all();";
 
 const STATE: &str = "\
 SELECT name, pg_catalog.current_setting(name) FROM pg_catalog.pg_settings WHERE source = 'session' AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable') \
+UNION ALL SELECT pg_catalog.lower(custom), pg_catalog.current_setting(custom) \
+  FROM pg_catalog.string_to_table(pg_catalog.current_setting('quorate.custom_settings', true), ',') AS custom \
+UNION ALL SELECT ' ', '' WHERE pg_catalog.pg_my_temp_schema() <> 0 \
 UNION ALL SELECT 'role', NULLIF(pg_catalog.current_setting('role'), 'none') \
 UNION ALL SELECT '', 'temporary objects' WHERE EXISTS (SELECT FROM pg_catalog.pg_depend \
   WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND refobjid = pg_catalog.pg_my_temp_schema()) \

@@ -36,7 +36,7 @@ impl Rig {
     fn new() -> Rig {
         Rig {
             session: Session::new(""),
-            state: ServerState::new(String::new()),
+            state: ServerState::new(String::new(), Some(Default::default())),
             progress: Progress::default(),
             client: Buffers::default(),
             server: Buffers::default(),
@@ -101,6 +101,26 @@ fn only_one_batch_follows_a_reset_that_may_still_fail() {
     .begin(false, &mut rig.server.output);
     assert_eq!(rig.request(&["S", "Qselect 1\0"]), "PBES");
     assert_eq!(rig.respond(&["1", "2", "CDISCARD ALL\0"]).0, "");
+    assert_eq!(rig.request(&[]), "Q");
+}
+
+#[test]
+fn only_a_changed_report_or_a_server_without_reports_is_inspected() {
+    for (report, phase) in [
+        ("0 0 0 1 7", Phase::Done),
+        ("9 0 0 0 -", Phase::Running),
+        ("0 1 0 0 -", Phase::Running),
+        ("0 0 1 0 -", Phase::Pinned),
+    ] {
+        let mut rig = Rig::new();
+        rig.request(&["Qselect f()\0"]);
+        let report = format!("Squorate.session\0{report}\0");
+        assert_eq!(rig.respond(&["C", &report, "ZI"]), ("CZ".into(), phase));
+    }
+    let mut rig = Rig::new();
+    rig.state.report = None;
+    rig.request(&["Qselect f()\0"]);
+    rig.respond(&["C", "ZI"]);
     assert_eq!(rig.request(&[]), "Q");
 }
 
