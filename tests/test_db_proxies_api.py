@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import raw
-from harness.access import User, allow, arn, denied, deny
+from harness.access import User, allow, arn, denied, deny, policy
 from harness.aurora import Clusters
 from harness.aws import MASTER, PASSWORD, client, error_of
 from harness.proxies import ROLE, SUBNETS, credentials
@@ -181,6 +181,21 @@ def test_giving_a_proxy_a_secret_needs_the_secret_and_the_role(region, api, usua
     assert "GetSecretValue" in denied(both.modify_db_proxy, **OWN, Auth=[*usual["Auth"], {"SecretArn": SOME_SECRET}])
     both.create_db_proxy(DBProxyName="other", **usual)
     passer.modify_db_proxy(**OWN, IdleClientTimeout=60)
+
+
+def test_it_is_enough_if_the_proxys_role_may_read_the_secret(region, api, usual):
+    user = User(region, allow("rds:* iam:PassRole"))
+    own_account = {"StringEquals": {"aws:SourceAccount": ROLE.split(":")[4]}}
+    trust = policy(allow("sts:AssumeRole", None, own_account, Principal={"Service": "rds.amazonaws.com"}))
+    role = user.iam.create_role(RoleName="front", AssumeRolePolicyDocument=trust)["Role"]["Arn"]
+    deployer, creation = user.api("rds"), {**usual, "DBProxyName": "delegated", "RoleArn": role}
+    assert "GetSecretValue" in denied(deployer.create_db_proxy, **creation)
+    reads = policy(allow("secretsmanager:GetSecretValue", usual["Auth"][0]["SecretArn"]))
+    user.iam.put_role_policy(RoleName="front", PolicyName="own", PolicyDocument=reads)
+    deployer.create_db_proxy(**creation)
+    deployer.modify_db_proxy(DBProxyName="delegated", Auth=usual["Auth"])
+    assert SOME_SECRET in denied(deployer.modify_db_proxy, DBProxyName="delegated", Auth=[{"SecretArn": SOME_SECRET}])
+    deployer.delete_db_proxy(DBProxyName="delegated")
 
 
 def test_an_allow_names_the_target_group_and_a_deny_on_its_proxy_holds(region, api):

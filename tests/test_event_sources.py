@@ -7,7 +7,7 @@ from urllib.parse import parse_qs
 
 import pytest
 
-from harness.access import User, allow, arn, denied
+from harness.access import User, allow, arn, denied, policy
 from harness.aws import client
 from harness.dynamodb import dynamodb, eventually, make_table, put
 from harness.poll import until
@@ -28,6 +28,12 @@ class Receiver(BaseHTTPRequestHandler):
             self.send_header("X-Amz-Function-Error", "Unhandled")
         self.end_headers()
         self.wfile.write(json.dumps(answer).encode())
+
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+        role = arn("iam", f"role/{self.path.split('/')[3]}")
+        self.wfile.write(json.dumps({"Configuration": {"Role": role}}).encode())
 
     def log_message(self, *_):
         pass
@@ -119,6 +125,20 @@ def test_a_mapping_goes_on_from_its_checkpoint(region):
 def test_a_mapping_needs_the_permission_to_read_its_stream(region):
     create = User(region, allow("lambda:*")).api("lambda").create_event_source_mapping
     assert "dynamodb:GetRecords" in denied(create, EventSourceArn=stream_with(region, "secret"), FunctionName="mine")
+
+
+def test_it_is_enough_if_the_functions_role_may_read_the_stream(region):
+    user, stream = User(region, allow("lambda:*")), stream_with(region, "delegated")
+    mapping = {"EventSourceArn": stream, "FunctionName": "worker", "StartingPosition": "LATEST", "Enabled": False}
+    create = user.api("lambda").create_event_source_mapping
+    trust = policy(allow("sts:AssumeRole", None, Principal={"Service": "lambda.amazonaws.com"}))
+    user.iam.create_role(RoleName="worker", AssumeRolePolicyDocument=trust)
+    assert "dynamodb:GetRecords" in denied(create, **mapping)
+    reads = policy(allow("dynamodb:GetRecords", stream))
+    user.iam.put_role_policy(RoleName="worker", PolicyName="own", PolicyDocument=reads)
+    failures = {"OnFailure": {"Destination": arn("sns", "failures")}}
+    assert "sns:Publish" in denied(create, **mapping, DestinationConfig=failures)
+    user.api("lambda").delete_event_source_mapping(UUID=create(**mapping)["UUID"])
 
 
 def test_a_mapping_is_authorized_by_its_function_before_and_after_a_change(region):

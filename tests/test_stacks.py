@@ -185,7 +185,9 @@ def test_a_stack_has_its_callers_permissions_or_those_of_a_passed_role(region):
     assert "iam:PassRole" in denied(stack.begin, template=wanted, RoleARN=role["Arn"])
     user.may(*own, allow("iam:PassRole"))
     assert "cannot be assumed" in stack.deploy(wanted, "UPDATE_ROLLBACK_COMPLETE", RoleARN=role["Arn"])
-    user.iam.update_assume_role_policy(RoleName="deployer", PolicyDocument=json.dumps(trusting("cloudformation")))
+    of_stack = {"ArnLike": {"aws:SourceArn": "arn:aws:cloudformation:*:*:stack/limited/*"}}
+    trust = allow("sts:AssumeRole", None, of_stack, Principal={"Service": "cloudformation.amazonaws.com"})
+    user.iam.update_assume_role_policy(RoleName="deployer", PolicyDocument=policy(trust))
     stack.deploy(wanted)
     assert "payroll" in tables(region)
 

@@ -16,7 +16,7 @@ use quorate_installation::config::Config;
 use quorate_installation::reach::GatewayRegion;
 use quorate_sdk::{Actor, Client, Endpoints, Route};
 use quorate_tagging::TaggingService;
-use quorate_wire::access::{unavailable, unreadable};
+use quorate_wire::access::{ServiceRole, unavailable, unreadable};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::{Call, Service, Side};
 
@@ -41,7 +41,13 @@ impl Router {
         let session = actor
             .role
             .as_ref()
-            .map(|role| directory.service_session(role, via))
+            .map(|role| {
+                directory.service_session(&ServiceRole {
+                    role: role.clone(),
+                    service: via.to_owned(),
+                    source: actor.source.clone(),
+                })
+            })
             .transpose()?
             .flatten();
         if session.is_none() && actor.is_role_only {

@@ -48,8 +48,8 @@ const GLOBAL: &[(Source, &[&str])] = &[
     (Source::UserName, &["username"]),
     (Source::ViaService, &["ViaAWSService"]),
     (Source::Caller, &["MultiFactorAuthPresent", "PrincipalTag/", "SourceIdentity", "TokenIssueTime"]),
-    // These keys have values only in a policy simulation: Quorate has no VPC endpoints, organizations, MFA devices or service
-    // principals.
+    // Quorate has no VPC endpoints, organizations or MFA devices. These keys have values only in a policy simulation, and those
+    // of a service in a role's trust policy.
     (Source::Caller, &[
         "FederatedProvider", "MultiFactorAuthAge", "PrincipalOrgID", "PrincipalOrgPaths", "PrincipalServiceName",
         "PrincipalServiceNamesList", "ResourceOrgID", "ResourceOrgPaths", "SourceAccount", "SourceArn",

@@ -19,6 +19,6 @@ mod tests;
 
 pub use denial::{Denial, Layer};
 pub use document::{Kind, Malformed, Policy};
-pub use need::{Demand, Depth, Lookup, Need};
+pub use need::{Delegation, Demand, Depth, Lookup, Need, ServiceRole};
 pub use permissions::{Circumstances, Named, Permissions, Principal};
 pub use scope::Scope;

@@ -55,6 +55,26 @@ pub enum Depth {
     Keys,
 }
 
+/// An IAM role under which a service will work for one of its resources.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ServiceRole {
+    /// The role's ARN.
+    pub role: String,
+    /// The service that assumes it, such as `rds`.
+    pub service: String,
+    /// The value of `aws:SourceArn` in the role's trust policy.
+    pub source: String,
+}
+
+/// How a service's role can spare the caller a permission. Either way the role must exist, and trust the service.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Delegation {
+    /// The role must have the permission.
+    IfAllowed(ServiceRole),
+    /// The service itself has the permission.
+    Always(ServiceRole),
+}
+
 /// An IAM permission that a call requires: an action on a resource, with the condition keys that the service knows. Regions
 /// exchange it as JSON.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -77,6 +97,9 @@ pub struct Need {
     pub is_prefix: bool,
     /// The value of `aws:RequestedRegion`, if it differs from the called region.
     pub region: Option<String>,
+    /// The role that uses this permission in place of the caller, as at AWS.
+    #[serde(skip)]
+    pub delegation: Option<Arc<Delegation>>,
     /// The service that makes the call on the caller's behalf, if any: the value of `aws:CalledVia`.
     pub(crate) via: Option<String>,
     pub(crate) unknown: Unknown,
@@ -133,6 +156,15 @@ impl Need {
     pub fn for_each_object(self) -> Need {
         Need {
             is_prefix: true,
+            ..self
+        }
+    }
+
+    /// Lets a service's role spare the caller this permission.
+    #[must_use]
+    pub fn delegated(self, delegation: Option<Delegation>) -> Need {
+        Need {
+            delegation: delegation.map(Arc::new),
             ..self
         }
     }

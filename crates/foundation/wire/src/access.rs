@@ -7,7 +7,8 @@ use http::StatusCode;
 
 use quorate_base::{Boxed, RegionName};
 pub use quorate_policy::{
-    Demand, Depth, Kind as PolicyKind, Lookup, Malformed, Need, Policy, Scope, keys,
+    Delegation, Demand, Depth, Kind as PolicyKind, Lookup, Malformed, Need, Policy, Scope,
+    ServiceRole, keys,
 };
 
 use crate::error::{FrontDoorError, UNAVAILABLE};

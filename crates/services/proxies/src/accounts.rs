@@ -17,7 +17,8 @@ pub(crate) struct Secrets(pub(crate) BTreeMap<String, Result<(String, String), S
 impl Secrets {
     /// Rereads all of a proxy's secrets. While Secrets Manager does not answer, the last values stay.
     pub(crate) async fn reread(&self, client: &Client, proxy: &Proxy) -> Secrets {
-        let client = client.acting_as(Actor::of_role(&proxy.role_arn, "rds"));
+        let source = client.arn("rds", format!("db-proxy:{}", proxy.resource_id));
+        let client = client.acting_as(Actor::of_role(&proxy.role_arn, "rds", source));
         let mut secrets = BTreeMap::new();
         for ProxyAuth { secret_arn, .. } in &proxy.auth {
             let input = json!({ "SecretId": secret_arn });

@@ -26,6 +26,9 @@ pub struct Actor {
     /// Whether the actor has only a role, and no access key. If Quorate lacks that role, the work counts as already authorized.
     #[serde(skip)]
     pub is_role_only: bool,
+    /// The ARN of the resource that the work is for, which the role's trust policy may test.
+    #[serde(skip)]
+    pub source: String,
     /// The service that makes the calls, for `aws:CalledVia`. None if the work was already authorized, and is not checked again.
     pub via: Option<String>,
     /// The `Host` header of the original call. It is passed on, because emulators build URLs from it.
@@ -41,6 +44,7 @@ impl Actor {
             token: session_token(&call.target, &call.headers),
             role: None,
             is_role_only: false,
+            source: String::new(),
             via: Some(service.to_owned()),
             host: call
                 .headers
@@ -51,11 +55,12 @@ impl Actor {
     }
 
     /// The actor for a service that assumes `role`, for work that its caller was already authorized for.
-    pub fn of_role(role: &str, service: &str) -> Actor {
+    pub fn of_role(role: &str, service: &str, source: String) -> Actor {
         Actor {
             access_key: service.to_owned(),
             role: Some(role.to_owned()),
             is_role_only: true,
+            source,
             via: Some(service.to_owned()),
             ..Actor::default()
         }

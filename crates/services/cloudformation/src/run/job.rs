@@ -56,9 +56,10 @@ impl<'a> Job<'a> {
     pub(super) fn new(region: &'a StackRegion, stored: Stored<Stack>) -> Job<'a> {
         Job {
             region,
-            client: region
-                .client
-                .acting_as(stored.record.operation.actor.clone()),
+            client: region.client.acting_as(quorate_sdk::Actor {
+                source: stored.record.arn.clone(),
+                ..stored.record.operation.actor.clone()
+            }),
             stored,
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, Stored, Txn};
 use quorate_sdk::{ApiError, Client, new_uuid};
-use quorate_wire::access::{Lookup, Need, keys};
+use quorate_wire::access::{Delegation, Lookup, Need, ServiceRole, keys};
 use quorate_wire::frame::{Pager, Refusal, Reply, TagChange, require};
 use quorate_wire::model::Operations;
 use serde_json::{Value, json};
@@ -83,8 +83,8 @@ impl Request<'_> {
         Ok(mapping)
     }
 
-    /// The permissions that the request needs. AWS reads the stream with the function's role, which only the external Lambda
-    /// endpoint knows. So the caller must itself have the permissions for the whole delivery.
+    /// The permissions that the request needs. Those for the delivery are the caller's or, as at AWS, those of the function's
+    /// role.
     pub(super) async fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
         let before = self
             .catalog
@@ -109,21 +109,48 @@ impl Request<'_> {
             || (operation == Op::UpdateEventSourceMapping && before.is_some())
         {
             let mapping = self.changed(before)?;
-            needs
-                .push(Need::new("dynamodb:GetRecords", mapping.stream_arn).looked_up(Lookup::Data));
-            needs.push(Need::new("lambda:InvokeFunction", mapping.function_arn));
+            let role = self.function_role(&mapping.function_arn).await;
+            let by_role = role.clone().map(Delegation::IfAllowed);
+            needs.push(
+                Need::new("dynamodb:GetRecords", mapping.stream_arn)
+                    .looked_up(Lookup::Data)
+                    .delegated(by_role.clone()),
+            );
+            needs.push(
+                Need::new("lambda:InvokeFunction", mapping.function_arn)
+                    .delegated(role.map(Delegation::Always)),
+            );
             needs.extend(mapping.on_failure.and_then(|arn| {
-                Some(Need::new(
-                    sending_action(&arn)?,
-                    if arn.starts_with("arn:aws:s3:") {
-                        arn + "/aws/lambda/*"
-                    } else {
-                        arn
-                    },
-                ))
+                Some(
+                    Need::new(
+                        sending_action(&arn)?,
+                        if arn.starts_with("arn:aws:s3:") {
+                            arn + "/aws/lambda/*"
+                        } else {
+                            arn
+                        },
+                    )
+                    .delegated(by_role),
+                )
             }));
         }
         Ok(needs)
+    }
+
+    /// None if the external Lambda endpoint does not name one: `sam local start-lambda` supports only Invoke.
+    async fn function_role(&self, function: &str) -> Option<ServiceRole> {
+        let name = function.split_once(":function:")?.1;
+        let input = json!({ "FunctionName": name });
+        let answer = self
+            .client
+            .call("lambda", "GetFunction", &input)
+            .await
+            .ok()?;
+        Some(ServiceRole {
+            role: answer["Configuration"]["Role"].as_str()?.to_owned(),
+            service: "lambda".into(),
+            source: function.to_owned(),
+        })
     }
 
     pub(super) async fn dispatch(&self, operation: Op) -> Reply {

@@ -2,8 +2,12 @@
 
 use std::sync::Arc;
 
+use quorate_base::UnixMillis;
+use quorate_policy::{
+    Circumstances, Delegation, Need, Permissions, Policy, Principal, ServiceRole,
+};
 use quorate_wire::client::{at, text, texts};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{AccessKey, Directory};
 use crate::error::{IamError, Result};
@@ -39,18 +43,17 @@ impl Directory {
     ///
     /// # Errors
     /// When the role does not trust the service.
-    pub fn service_session(
-        &self,
-        role_arn: &str,
-        service: &str,
-    ) -> Result<Option<(String, String)>> {
+    pub fn service_session(&self, assumed: &ServiceRole) -> Result<Option<(String, String)>> {
+        let ServiceRole {
+            role: role_arn,
+            service,
+            ..
+        } = assumed;
         let account = self.account()?;
         let Ok(role) = account.by_arn(Kind::Role, role_arn) else {
             return Ok(None);
         };
-        if !serde_json::from_str(&role.trust)
-            .is_ok_and(|trust| trusts(&trust, &format!("{service}.amazonaws.com")))
-        {
+        if !serde_json::from_str(&role.trust).is_ok_and(|trust| trusts(&trust, assumed)) {
             return Err(IamError::Denied(format!(
                 "Role {role_arn} is invalid or cannot be assumed by {service}."
             )));
@@ -64,23 +67,148 @@ impl Directory {
             session.token(&role.session_secret),
         )))
     }
+
+    /// Whether a service's role spares the caller this permission.
+    pub(crate) fn is_delegated(&self, need: &Need, region: &str) -> bool {
+        let Some(delegation) = need.delegation.as_deref() else {
+            return false;
+        };
+        let (Delegation::IfAllowed(assumed) | Delegation::Always(assumed)) = delegation;
+        // Whatever keeps the role from being assumed leaves the permission with the caller.
+        let Ok(Some((id, token))) = self.service_session(assumed) else {
+            return false;
+        };
+        matches!(delegation, Delegation::Always(_))
+            || self
+                .find(&id, Some(&token))
+                .is_ok_and(|key| key.permissions.evaluate(need, &of_service(region)).is_ok())
+    }
 }
 
-/// Whether a trust policy lets a service assume the role. Conditions cannot be evaluated for a service. So a Deny always counts,
-/// and an Allow only if it has no conditions.
-fn trusts(policy: &Value, service: &str) -> bool {
-    let statements = at(policy, "Statement");
-    let allows = |statement: &&Value| {
-        statement["Condition"].is_null()
-            && texts(statement, "Principal.Service")
-                .iter()
-                .any(|named| named == service)
-            && texts(statement, "Action")
-                .iter()
-                .any(|action| ["sts:AssumeRole", "sts:*", "*"].contains(&action.as_str()))
+fn of_service(region: &str) -> Circumstances<'_> {
+    Circumstances {
+        now_s: UnixMillis::now().seconds(),
+        region,
+        is_secure: true,
+        ..Circumstances::default()
+    }
+}
+
+/// Whether a trust policy lets a service assume the role. Its statements about that service are evaluated as the service's own.
+fn trusts(policy: &Value, assumed: &ServiceRole) -> bool {
+    let service = format!("{}.amazonaws.com", assumed.service);
+    let is_about_service = |statement: &&Value| {
+        let names = |path: &str, name: &str| texts(statement, path).iter().any(|it| it == name);
+        let denies_anyone = text(statement, "Effect") != "Allow"
+            && (statement["Principal"].is_null()
+                || statement["Principal"] == "*"
+                || names("Principal.AWS", "*"));
+        names("Principal.Service", &service) || denies_anyone
     };
-    statements
-        .iter()
-        .all(|statement| text(statement, "Effect") == "Allow")
-        && statements.iter().any(allows)
+    let as_own = |statement: &Value| {
+        let mut own = json!({ "Resource": "*" });
+        for name in ["Effect", "Action", "NotAction", "Condition"] {
+            if let Some(value) = statement.get(name) {
+                own[name] = value.clone();
+            }
+        }
+        own
+    };
+    let statements = Vec::from_iter(
+        at(policy, "Statement")
+            .into_iter()
+            .filter(is_about_service)
+            .map(as_own),
+    );
+    let document = json!({ "Version": "2012-10-17", "Statement": statements }).to_string();
+    let part = |index| assumed.source.split(':').nth(index).unwrap_or_default();
+    let (region, account) = (part(3), part(4));
+    let keys = [
+        ("aws:SourceArn", &*assumed.source),
+        ("aws:SourceAccount", account),
+        ("aws:PrincipalServiceName", &service),
+    ];
+    let permissions = Permissions {
+        principal: Principal::User(service.clone()),
+        policies: vec![(
+            String::new(),
+            Arc::new(Policy::stored(&document, quorate_policy::Kind::Identity)),
+        )],
+        keys: keys
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .into(),
+        ..Permissions::root(account)
+    };
+    permissions
+        .evaluate(
+            &Need::new("sts:AssumeRole", &assumed.role),
+            &of_service(region),
+        )
+        .is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_trust_policys_conditions_see_the_resource_that_the_service_works_for() {
+        let assumed = ServiceRole {
+            role: "arn:aws:iam::123456789012:role/proxy".into(),
+            service: "rds".into(),
+            source: "arn:aws:rds:us-east-1:123456789012:db-proxy:prx-1".into(),
+        };
+        let statement = |effect, principal: Value, condition: Value| json!({ "Effect": effect, "Principal": principal, "Action": "sts:AssumeRole", "Condition": condition });
+        let rds = || json!({ "Service": "rds.amazonaws.com" });
+        let account = |id| json!({ "StringEquals": { "aws:SourceAccount": id } });
+        let source = |pattern| json!({ "ArnLike": { "aws:SourceArn": pattern } });
+        let own = || statement("Allow", rds(), account("123456789012"));
+        for (statements, expected) in [
+            (json!(own()), true),
+            (
+                json!([statement("Allow", rds(), account("999999999999"))]),
+                false,
+            ),
+            (
+                json!([statement(
+                    "Allow",
+                    rds(),
+                    source("arn:aws:rds:*:*:db-proxy:*")
+                )]),
+                true,
+            ),
+            (
+                json!([statement("Allow", rds(), source("arn:aws:rds:*:*:db:*"))]),
+                false,
+            ),
+            (
+                json!([statement(
+                    "Allow",
+                    json!({ "AWS": "*" }),
+                    account("123456789012")
+                )]),
+                false,
+            ),
+            (
+                json!([
+                    own(),
+                    statement("Deny", json!("*"), account("123456789012"))
+                ]),
+                false,
+            ),
+            (
+                json!([
+                    own(),
+                    statement("Deny", json!("*"), account("999999999999"))
+                ]),
+                true,
+            ),
+        ] {
+            assert_eq!(
+                trusts(&json!({ "Statement": statements }), &assumed),
+                expected,
+                "{statements}"
+            );
+        }
+    }
 }

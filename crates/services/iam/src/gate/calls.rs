@@ -163,9 +163,11 @@ impl Gate {
             let needs = match service.needs(&call, permissions.depth()).await {
                 Ok(needs)
                     if self.evaluates(permissions)
-                        && needs
-                            .iter()
-                            .any(|need| need.lookup.is_some() || need.demand != Demand::Allow) =>
+                        && needs.iter().any(|need| {
+                            need.lookup.is_some()
+                                || need.delegation.is_some()
+                                || need.demand != Demand::Allow
+                        }) =>
                 {
                     Box::pin(self.complete(&call.region, needs)).await
                 }
@@ -202,7 +204,8 @@ impl Gate {
     }
 
     /// Completes a call's required permissions before they are evaluated. The service that owns each resource adds the context that
-    /// needs a lookup, such as tags. Also decides which permissions need an explicit Allow.
+    /// needs a lookup, such as tags. Also decides which permissions need an explicit Allow, and leaves out those that a
+    /// service's role has.
     async fn complete(
         &self,
         region: &RegionName,
@@ -215,19 +218,25 @@ impl Gate {
                 let owners = self.owners.as_ref().filter(|_| round < LOOKUP_ROUNDS_MAX);
                 let owners = owners
                     .ok_or_else(|| unavailable("The owner of a resource cannot be asked."))?;
+                let delegation = need.delegation.clone();
                 waiting.extend(
                     owners
                         .complete(region, need)
                         .await?
                         .into_iter()
-                        .map(|need| (need, round + 1)),
+                        .map(|mut need| {
+                            need.delegation.clone_from(&delegation);
+                            (need, round + 1)
+                        }),
                 );
                 continue;
             }
             if need.demand == Demand::AllowIfStrict && self.enforcement == Enforcement::Strict {
                 need.demand = Demand::Allow;
             }
-            complete.push(need);
+            if !self.directory.is_delegated(&need, region.as_str()) {
+                complete.push(need);
+            }
         }
         Ok(complete)
     }

@@ -2,7 +2,7 @@
 
 use quorate_base::Arn;
 use quorate_kms::Via;
-use quorate_wire::access::{Demand, Lookup, Need, keys};
+use quorate_wire::access::{Delegation, Demand, Lookup, Need, ServiceRole, keys};
 use quorate_wire::access::{Depth, pass_role, with_tagging};
 use quorate_wire::frame::TagMap;
 use quorate_wire::model::Operations;
@@ -101,6 +101,32 @@ pub(crate) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
 
 fn on(action: Op, arn: &Arn) -> Need {
     Need::new(format!("rds:{}", action.name()), arn.to_string())
+}
+
+/// The role with which the proxy will read its secrets.
+fn proxy_role(context: &Context<'_>) -> Result<Option<ServiceRole>> {
+    let params = &context.params;
+    let name = params
+        .text(m::DBProxyName)
+        .unwrap_or_default()
+        .to_ascii_lowercase();
+    let present = context
+        .catalog()
+        .view()
+        .read::<Proxy>(&name)?
+        .map(|it| it.record);
+    let id = present.as_ref().map_or("prx-", |proxy| &proxy.resource_id);
+    let role = params
+        .text(m::RoleArn)
+        .or(present.as_ref().map(|proxy| &*proxy.role_arn));
+    Ok(role.map(|role| ServiceRole {
+        role: role.to_owned(),
+        service: "rds".into(),
+        source: format!(
+            "arn:aws:rds:{}:{}:db-proxy:{id}",
+            context.region.name, context.account
+        ),
+    }))
 }
 
 impl Gathered<'_> {
@@ -258,8 +284,11 @@ impl Gathered<'_> {
                 .into_iter()
                 .take(SECRETS_MAX);
             let secrets = entries.filter_map(|entry| entry.text("SecretArn"));
+            let role = proxy_role(self.context)?.map(Delegation::IfAllowed);
             self.steps.extend(secrets.map(|arn| {
-                Need::new("secretsmanager:GetSecretValue", arn).looked_up(Lookup::Data)
+                Need::new("secretsmanager:GetSecretValue", arn)
+                    .looked_up(Lookup::Data)
+                    .delegated(role.clone())
             }));
         } else if self.action.signature().has(m::TargetGroupName) {
             let target = |member| params.list(member, "member").first().copied();
