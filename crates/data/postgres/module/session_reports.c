@@ -10,6 +10,9 @@
  * - lastval() after the last of them: `-` if the session has none, and `?` if it could not be read.
  *
  * `quorate.custom_settings` names the session's settings that pg_settings leaves out.
+ *
+ * `quorate.account_digest` covers what the server would read at a new login of the session's user. It begins with `!` if only a
+ * real login can tell the outcome.
  */
 #include <setjmp.h>
 
@@ -52,6 +55,7 @@ extern int GetNumConfigOptions(void);
 #define LASTVAL 2559
 #define FIRST_ADVISORY_LOCK 2880
 #define LAST_ADVISORY_LOCK 2889
+extern Oid MyDatabaseId;
 extern char func_volatile(Oid function);
 extern char *get_func_name(Oid function);
 extern Datum OidFunctionCall0Coll(Oid function, Oid collation);
@@ -71,7 +75,7 @@ extern void RollbackAndReleaseCurrentSubTransaction(void);
 static const char *const STATEFUL_FUNCTIONS[] = {"dblink_connect", "hypopg_create_index", "hypopg_hide_index"};
 
 static bool reports_session, has_session_report;
-static char *unused_report, *unused_names;
+static char *unused_report, *unused_names, *unused_digest;
 static unsigned objects_made, pins_made, sequence_reads;
 static char last_value[24] = "-";
 /* What the running transaction may have done. */
@@ -140,6 +144,28 @@ static const char *show_custom_settings(void)
 	return names;
 }
 
+/* The password's verifier has a salt that the user cannot read, so the digest tells nothing about it. */
+static const char *show_account_digest(void)
+{
+	static char digest[80];
+	const char *query =
+		"SELECT CASE WHEN rolcanlogin AND coalesce(rolvaliduntil > clock_timestamp(), true) AND datallowconn"
+		"  AND has_database_privilege(r.oid, d.oid, 'CONNECT')"
+#if PG_MAJOR >= 17
+		"  AND NOT dathasloginevt"
+#endif
+		" THEN '' ELSE '!' END || encode(sha256(convert_to(ROW(rolname, rolpassword, rolconnlimit, datconnlimit,"
+		"  pg_has_role(r.oid, to_regrole('rds_iam'), 'MEMBER'),"
+		"  ARRAY(SELECT s FROM pg_db_role_setting s WHERE setrole IN (0, r.oid) AND setdatabase IN (0, d.oid) ORDER BY setrole, setdatabase)"
+		" )::text, getdatabaseencoding())), 'hex') FROM pg_authid r, pg_database d WHERE r.oid = %u AND d.oid = %u";
+	Origin from = elevate();
+
+	SPI_execute(psprintf(query, GetSessionUserId(), MyDatabaseId), false, 1);
+	snprintf(digest, sizeof digest, "%s", SPI_processed ? SPI_getvalue(SPI_tuptable->rows[0], SPI_tuptable->description, 1) : "!");
+	go_back(from);
+	return digest;
+}
+
 /* The server can be asked for the value only by a call that fails if there is none. */
 static void read_last_value(void)
 {
@@ -174,6 +200,8 @@ static void define_session_report(void)
 							   PGC_INTERNAL, GUC_NO_SHOW_ALL | GUC_REPORT, NULL, NULL, show_session);
 	DefineCustomStringVariable("quorate.custom_settings", "The session's settings that no module defines.", NULL, &unused_names, "",
 							   PGC_INTERNAL, GUC_NO_SHOW_ALL, NULL, NULL, show_custom_settings);
+	DefineCustomStringVariable("quorate.account_digest", "What a new login of the session's user depends on.", NULL, &unused_digest, "",
+							   PGC_INTERNAL, GUC_NO_SHOW_ALL, NULL, NULL, show_account_digest);
 }
 
 static void report_transaction(int event, void *arg)

@@ -1,5 +1,5 @@
-//! A client's login at the database server. Pooled connections outlive a lock, an expiry or a revoked right, so only a new
-//! connection can tell whether a user may still log in.
+//! A client's login at the database server. Pooled connections outlive a lock, an expiry or a revoked right, so the server is asked
+//! for each client: on an idle connection if that can tell, or else by a new login.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, Weak};
@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use crate::config::Role;
 use crate::failure::{Failure, Result};
 use crate::peer::Peer;
-use crate::pool::{Login, ServerStatus};
+use crate::pool::{Lease, Login, ServerStatus};
 use crate::shared::{RETRY_AWAY, Server, Shared};
 
 /// Maximum concurrent logins outside the pools. They use the connections that the pools leave free.
@@ -123,6 +123,18 @@ impl<S: Server> Shared<S> {
                 continue;
             };
             let address = server.address;
+            let lease = match pool.try_lend(login, 0) {
+                None if pool.has_room(address) => Some(
+                    self.wait_for_connection(role, login, self.config().borrow_timeout)
+                        .await?,
+                ),
+                idle => idle,
+            };
+            if let Some(lease) = lease
+                && let Some(welcome) = welcome_by(lease).await
+            {
+                return Ok(welcome);
+            }
             let connecting = async {
                 let _permit = self.logins.permits.acquire().await;
                 self.connect(address, login).await
@@ -153,6 +165,31 @@ impl<S: Server> Shared<S> {
             }
         }
     }
+}
+
+/// The welcome of a pooled connection that is new, or whose login the server would repeat.
+async fn welcome_by<S: Server>(mut lease: Lease<S>) -> Option<Arc<Welcome<S::Greeting>>> {
+    let (began, mut server) = (Instant::now(), lease.server.clone());
+    let welcome = lease.connection().welcome().clone();
+    if lease.previous.is_none() {
+        lease.release();
+        return Some(welcome);
+    }
+    let answer = tokio::select! {
+        answer = lease.connection().is_login_repeatable() => answer,
+        () = server.falls_to(ServerStatus::Gone) => return None,
+    };
+    let is_repeatable = answer
+        .inspect_err(|failure| tracing::debug!(%failure, "a login could not be checked"))
+        .ok()?;
+    lease.put_back();
+    is_repeatable.then(|| {
+        Arc::new(Welcome {
+            began,
+            account_digest: welcome.account_digest.clone(),
+            greeting: welcome.greeting.clone(),
+        })
+    })
 }
 
 #[cfg(test)]

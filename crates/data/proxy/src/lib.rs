@@ -5,7 +5,7 @@
 //! Invariants
 //! - A client's statement is sent to one server, once.
 //! - A connection is reset before its next client.
-//! - A client is admitted only by a login at the server that began after the client came.
+//! - A client is admitted only on a server's answer to a question that was asked after the client came.
 
 mod admission;
 mod config;

@@ -28,9 +28,12 @@ pub(crate) trait Server: Pooled + Sized {
     type Cache: Default + Send + Sync;
 
     /// What a client is told at its login.
-    type Greeting: Send + Sync;
+    type Greeting: Clone + Send + Sync;
 
     fn welcome(&self) -> &Arc<Welcome<Self::Greeting>>;
+
+    /// Whether the server says that this connection's login would succeed again, with the same outcome. Leaves the session as it is.
+    fn is_login_repeatable(&mut self) -> impl Future<Output = Result<bool>> + Send;
 
     /// Builds a pooling key (login) with only a user name, and defaults for the rest.
     fn plain_login(user: &str) -> Login;

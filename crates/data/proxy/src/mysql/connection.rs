@@ -221,6 +221,11 @@ impl Server for Connection {
         &self.welcome
     }
 
+    /// No query tells an ordinary user whether the account is locked, and a login is cheap.
+    async fn is_login_repeatable(&mut self) -> Result<bool> {
+        Ok(false)
+    }
+
     fn plain_login(user: &str) -> Login {
         Login {
             user: user.to_owned(),

@@ -146,6 +146,12 @@ impl<C: Pooled> Lease<C> {
         }
     }
 
+    /// Returns the connection as if it had not been borrowed, so that its last client can go on without a reset.
+    pub(crate) fn put_back(mut self) {
+        self.number = self.previous.unwrap_or(self.number);
+        self.release();
+    }
+
     pub(crate) fn release(mut self) {
         self.is_reusable = true;
     }

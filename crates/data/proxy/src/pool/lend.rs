@@ -124,6 +124,12 @@ impl<C: Pooled> Pool<C> {
         Some(ServerWatch::new(address, &self.route))
     }
 
+    /// Whether the pool could open another connection to this server at once.
+    pub(crate) fn has_room(&self, server: SocketAddr) -> bool {
+        let state = self.state();
+        state.waiters.is_empty() && state.open_to(server) < state.limit()
+    }
+
     /// Records that a server accepts no connections, so that the pool avoids it.
     pub(crate) fn found_down(&self, server: SocketAddr) {
         self.state().failed.insert(server, Instant::now());

@@ -22,12 +22,9 @@ use crate::pool::{Login, Pooled};
 use crate::registry::Client;
 use crate::shared::{Server, Shared};
 
-/// Reads the server's connection limit, and the settings that the role and the database give each new session.
-const FACTS: &str = "SELECT pg_catalog.current_setting('max_connections'), pg_catalog.sha256(pg_catalog.textsend(ARRAY(\
-SELECT s::pg_catalog.text FROM pg_catalog.pg_db_role_setting s \
-WHERE setrole IN (0, (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = SESSION_USER)) \
-AND setdatabase IN (0, (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())) \
-ORDER BY setrole, setdatabase)::pg_catalog.text))";
+/// Gives the digest of `module/session_reports.c` in `data/postgres`, or nothing if the server lacks the module.
+const ACCOUNT_DIGEST: &str =
+    "COALESCE(pg_catalog.current_setting('quorate.account_digest', true), '')";
 
 pub(crate) struct Connection {
     pub(super) peer: Peer,
@@ -60,6 +57,27 @@ impl Server for Connection {
 
     fn welcome(&self) -> &Arc<Welcome<BytesMut>> {
         &self.welcome
+    }
+
+    async fn is_login_repeatable(&mut self) -> Result<bool> {
+        if matches!(self.welcome.account_digest[..], [] | [b'!', ..]) {
+            return Ok(false);
+        }
+        put(
+            &mut self.peer.buffers.output,
+            b'Q',
+            &[b"SELECT ", ACCOUNT_DIGEST.as_bytes(), b"\0"],
+        );
+        let mut is_same = false;
+        loop {
+            match read(&mut self.peer).await? {
+                (b'E', body) => return Err(server_error(&body)),
+                (b'S', _) => return Err(Failure::Protocol("a setting has changed")),
+                (b'D', body) => is_same = columns(&body)? == [&self.welcome.account_digest[..]],
+                (b'Z', _) => return Ok(is_same),
+                _ => {}
+            }
+        }
     }
 
     fn plain_login(user: &str) -> Login {
@@ -102,7 +120,13 @@ impl Server for Connection {
         put(
             &mut peer.buffers.output,
             b'Q',
-            &[init_query.as_bytes(), b"\n;", FACTS.as_bytes(), b"\0"],
+            &[
+                init_query.as_bytes(),
+                b"\n;",
+                b"SELECT pg_catalog.current_setting('max_connections'), ",
+                ACCOUNT_DIGEST.as_bytes(),
+                b"\0",
+            ],
         );
         let mut greeting = BytesMut::new();
         let mut cancel_key = Bytes::new();
