@@ -48,6 +48,7 @@ WORDS = {
     "sdk": ("event_sources", "stacks"),
     "tagging": ("stacks",),
     "templates": ("stacks",),
+    "sql-lexer": ("blue_green_obstacles", "data_api", "insights", "test_proxy.py"),
     "steering": ("direct_connections",),
     "views": ("first_steps", "monitoring"),
     "volume": ("aurora",),
