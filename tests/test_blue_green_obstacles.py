@@ -24,6 +24,32 @@ CHANGES = [
     ("select lo_from_bytea(4711, 'x')", "the large objects in shop", "select lo_unlink(4711)"),
     ("grant select on ledger to public", "table public.ledger in shop", "revoke select on ledger from public"),
 ]
+# More of them, which change only an option of an object, or a catalog that all databases share.
+DETAILS = [
+    ("select lo_put(77, 0, 'x')", "the large objects", "select lo_put(77, 0, 'a')"),
+    ("revoke admin option for team from lead", "memberships of role lead", "grant team to lead with admin option"),
+    (
+        "revoke set on parameter log_statement from lead",
+        "parameter log_statement",
+        "grant set on parameter log_statement to lead",
+    ),
+    ("comment on role lead is 'x'", "comment on role lead", "comment on role lead is null"),
+    (
+        "alter table ledger alter amount set statistics 7",
+        "table public.ledger",
+        "alter table ledger alter amount set statistics -1",
+    ),
+    (
+        "create or replace aggregate added (int) (sfunc = int4mul, stype = int)",
+        "aggregate public.added",
+        "create or replace aggregate added (int) (sfunc = int4pl, stype = int)",
+    ),
+    (
+        "alter publication own add tables in schema public",
+        "in publication own",
+        "alter publication own drop tables in schema public",
+    ),
+]
 
 
 def create_source(make_region, program="postgres", kind=Instance, series=None, **more):
@@ -89,6 +115,22 @@ def test_each_unreplicated_change_is_named_until_it_is_undone(make_region):
         with pytest.raises(shop.ERRORS):
             session.execute("select 1")
     assert shop.one("table doubled") == 14
+
+
+@pytest.mark.parametrize("series", [None, "18"])
+def test_changes_of_options_and_of_shared_catalogs_are_named_too(make_region, series):
+    source = create_source(make_region, series=series)
+    shop = source.database
+    shop.ask("select lo_from_bytea(77, 'abc'); create role team; create role lead")
+    shop.ask("create schema empty; create publication own for tables in schema empty")
+    for _, _, undo in DETAILS[:-1]:
+        shop.ask(undo)
+    deployment = Deployment(source).provisioned()
+    for change, words, undo in DETAILS:
+        shop.ask(change)
+        deployment.wait(lambda found, words=words: words in found.get("StatusDetails", ""), words, 60)
+        shop.ask(undo)
+    deployment.switch_over()
 
 
 def test_row_security_late_refreshes_and_a_rotated_password_arrive_on_the_green_side(make_region):
@@ -249,18 +291,28 @@ def test_a_write_to_the_green_side_stops_the_switchover(make_region):
     assert source.database.ask("table ledger order by id") == [(0, None), (1, 10), (2, 20)]
 
 
-def test_a_users_trigger_does_not_run_as_a_superuser_on_the_green_side(make_region):
+def test_no_trigger_fires_twice_and_no_constraint_runs_as_a_superuser_on_the_green_side(make_region):
     source = create_source(make_region)
-    source.database.ask(
-        """create function mark() returns trigger language plpgsql as $$ begin
-            new.amount = (select rolsuper::int from pg_roles where rolname = current_user); return new;
-        end $$;
-        create trigger mark before insert on ledger for each row execute function mark();
-        alter table ledger enable replica trigger mark"""
+    shop, modes = source.database, "select string_agg(tgenabled::text, '' order by oid) from pg_trigger"
+    shop.ask(
+        """create function is_superuser() returns bool return (select rolsuper from pg_roles where rolname = current_user);
+        alter table ledger add check (not is_superuser());
+        create table audit (n serial primary key, id int) partition by hash (n);
+        create table audit_0 partition of audit for values with (modulus 1, remainder 0);
+        create function note() returns trigger language plpgsql
+            as 'begin insert into public.audit (id) values (new.id); return new; end';
+        create trigger always after insert on ledger for each row execute function note();
+        create trigger "in part" after insert on audit for each row when (new.id > 0) execute function note();
+        alter table ledger enable always trigger always;
+        alter table audit_0 enable replica trigger "in part";"""
     )
+    before = shop.one(modes)
     deployment = Deployment(source).provisioned()
-    source.database.ask("insert into ledger values (3, 30)")
-    deployment.database("Target").wait("select max(amount) from ledger where id = 3", 0)
+    shop.ask("insert into ledger values (3, 30)")
+    deployment.switch_over()
+    shop.wait(modes, before)
+    shop.ask("insert into ledger values (4, 40)")
+    assert shop.ask("select id from audit order by n") == [(3,), (4,)]
 
 
 @pytest.mark.parametrize("kind", [Instance, Aurora])

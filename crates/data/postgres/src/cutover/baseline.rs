@@ -4,158 +4,139 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engines::{EngineError, fnv1a};
 
+use super::catalogs::Coverage;
 use super::session::{Session, query_each_database};
 use crate::{ADMIN_DATABASE, RunningPostgres};
 
 pub(super) const BASELINE: &str = "public.blue_green_baseline";
-/// The prefix of the names of [`meanings`] in the baseline.
+/// The prefix of the names of [`SchemaReader::meanings`] in the baseline.
 const MEANING: &str = "meaning of ";
-
-/// The PostgreSQL system catalogs whose rows change only by DDL.
-#[rustfmt::skip]
-const CATALOGS: [&str; 25] = [
-    "pg_attrdef", "pg_cast", "pg_collation", "pg_constraint", "pg_conversion", "pg_default_acl", "pg_event_trigger", "pg_extension",
-    "pg_foreign_data_wrapper", "pg_foreign_server", "pg_language", "pg_namespace", "pg_opclass", "pg_operator", "pg_policy", "pg_proc",
-    "pg_publication", "pg_publication_rel", "pg_rewrite", "pg_statistic_ext", "pg_trigger", "pg_ts_config", "pg_ts_dict", "pg_type", "pg_user_mapping",
-];
-
-/// Queries the schema definitions in system catalogs that also change without DDL, as catalog, object and definition. For example,
-/// VACUUM and TRUNCATE change other columns of `pg_class`.
-const DEFINITIONS: &str = "
-    SELECT tableoid, oid, concat((relowner, relacl, reloptions, relpersistence, relreplident, relrowsecurity, relforcerowsecurity, relpartbound)) FROM pg_class
-    UNION ALL SELECT 'pg_class'::regclass, attrelid, concat((attname, attnum, atttypid, atttypmod, attnotnull, attcollation, attidentity, attacl)) FROM pg_attribute WHERE attnum > 0 AND NOT attisdropped
-    UNION ALL SELECT 'pg_class'::regclass, seqrelid, concat(r) FROM pg_sequence r
-    UNION ALL SELECT 'pg_class'::regclass, inhrelid, concat(r) FROM pg_inherits r
-    UNION ALL SELECT 'pg_class'::regclass, indexrelid, concat((indisunique, indisreplident, indkey, indclass, indoption, indexprs, indpred)) FROM pg_index
-    UNION ALL SELECT 'pg_class'::regclass, ftrelid, concat(r) FROM pg_foreign_table r
-    UNION ALL SELECT 'pg_ts_config'::regclass, mapcfg, concat(r) FROM pg_ts_config_map r
-    UNION ALL SELECT 'pg_type'::regclass, enumtypid, concat(r) FROM pg_enum r
-    UNION ALL SELECT classoid, objoid, concat(r) FROM pg_description r";
-
-const LARGE_OBJECTS: &str = "
-    SELECT 'the large objects', concat(count(*), ' ', sum(hashtextextended(concat(id, ' ', xmin), 0)))
-    FROM (SELECT loid, xmin FROM pg_largeobject UNION ALL SELECT oid, xmin FROM pg_largeobject_metadata) r (id, xmin)";
-
-/// Queries digests of roles, databases and their settings. The master password is excluded, since Quorate itself copies it to a
-/// blue/green deployment's green side.
-const SHARED: &str = "
-    SELECT 'role ' || rolname, md5(concat((rolinherit, rolcreaterole, rolcreatedb, rolcanlogin, rolbypassrls, rolconnlimit, extract(epoch FROM rolvaliduntil)),
-        CASE WHEN rolname <> $1 THEN rolpassword END, ARRAY(SELECT DISTINCT roleid FROM pg_auth_members WHERE member = r.oid ORDER BY 1))) FROM pg_authid r
-    UNION ALL SELECT 'database ' || datname, concat((oid, datdba, datacl, datconnlimit, datallowconn)) FROM pg_database
-    UNION ALL SELECT 'the settings of roles and databases', concat(sum(hashtextextended(concat(r) COLLATE \"C\", 0))) FROM pg_db_role_setting r";
+/// The name under which a database's large objects count as one.
+const LARGE_OBJECTS: &str = "the large objects";
 
 /// A database schema's fingerprint: a digest for each object, keyed by the object's description.
 type Schema = BTreeMap<String, String>;
 
-async fn schema(
-    server: &RunningPostgres,
-    admin: &Session,
-    master_user: &str,
-) -> Result<Schema, EngineError> {
-    let catalogs = String::from_iter(
-        CATALOGS.map(|name| format!(" UNION ALL SELECT tableoid, oid, concat(r) FROM {name} r")),
-    );
-    let query = format!(
-        "SELECT concat(type, ' ', identity), digest::text FROM (
-            SELECT catalog, object, sum(hashtextextended(definition COLLATE \"C\", 0)) AS digest
-            FROM ({DEFINITIONS}{catalogs}) d (catalog, object, definition) WHERE object >= 16384 OR catalog = 'pg_namespace'::regclass GROUP BY 1, 2
-        ) d, pg_identify_object(catalog, object, 0) WHERE identity !~ '\\mpg_(temp|toast)' UNION ALL {LARGE_OBJECTS}"
-    );
-    let mut schema = Schema::from_iter(
-        admin
-            .rows(SHARED, &[&master_user])
-            .await?
-            .iter()
-            .map(|row| (row.get(0), row.get(1))),
-    );
-    for (database, rows) in query_each_database(server, &query).await? {
-        schema.extend(rows.iter().map(|row| {
-            (
-                format!("{} in {database}", row.get::<_, &str>(0)),
-                row.get(1),
-            )
-        }));
-    }
-    Ok(schema)
+struct SchemaReader<'a> {
+    server: &'a RunningPostgres,
+    admin: &'a Session,
+    master_user: &'a str,
+    coverage: Coverage,
 }
 
-/// A digest of each object that is the same after a change was undone, although the object or its parts have new numbers then. It
-/// reads all definitions, so [`schema`] goes first.
-async fn meanings(
-    server: &RunningPostgres,
-    admin: &Session,
-    master_user: &str,
-) -> Result<Schema, EngineError> {
-    // Privileges that were granted and revoked are listed, where the defaults were not.
-    let acl = |column: &str, kind: &str, owner: &str| {
-        format!(
-            "ARRAY(SELECT it::text FROM unnest(coalesce({column}, acldefault({kind}, {owner}))) it ORDER BY 1)"
-        )
+/// SQL for a list of privileges that is the same after some were granted and revoked. Those are listed, where the defaults were not.
+fn acl(column: &str, kind: &str, owner: &str) -> String {
+    format!(
+        "ARRAY(SELECT it::text FROM unnest(coalesce({column}, acldefault({kind}, {owner}))) it ORDER BY 1)"
+    )
+}
+
+/// A part of the query of [`SchemaReader::meanings`], for one catalog.
+fn meanings_in(catalog: &str) -> String {
+    let with_acl =
+        |column, kind, owner| format!("to_jsonb(r) - '{column}', {}", acl(column, kind, owner));
+    let definition = match catalog {
+        "pg_namespace" => with_acl("nspacl", "'n'", "nspowner"),
+        "pg_proc" => with_acl("proacl", "'f'", "proowner"),
+        "pg_type" => with_acl("typacl", "'T'", "typowner"),
+        "pg_language" => with_acl("lanacl", "'l'", "lanowner"),
+        "pg_foreign_server" => with_acl("srvacl", "'S'", "srvowner"),
+        "pg_foreign_data_wrapper" => with_acl("fdwacl", "'F'", "fdwowner"),
+        _ => String::from("r"),
     };
-    let of_relation = acl(
-        "relacl",
-        "(CASE relkind WHEN 'S' THEN 's' ELSE 'r' END)::\"char\"",
-        "relowner",
-    );
-    let catalogs = String::from_iter(CATALOGS.map(|name| {
-        let (definition, rows) = match name {
-            "pg_namespace" => (
-                format!(
-                    "to_jsonb(r) - 'nspacl', {}",
-                    acl("nspacl", "'n'", "nspowner")
-                ),
-                "",
-            ),
-            "pg_proc" => (
-                format!(
-                    "to_jsonb(r) - 'proacl', {}",
-                    acl("proacl", "'f'", "proowner")
-                ),
-                "",
-            ),
-            "pg_type" => (
-                format!(
-                    "to_jsonb(r) - 'typacl', {}",
-                    acl("typacl", "'T'", "typowner")
-                ),
-                "",
-            ),
-            // The names of a foreign key's triggers have their numbers in them.
-            "pg_trigger" => (
-                String::from("r"),
-                "WHERE NOT tgisinternal OR tgenabled <> 'O'",
-            ),
-            _ => (String::from("r"), ""),
-        };
-        format!(" UNION ALL SELECT tableoid, oid, concat({definition}) FROM {name} r {rows}")
-    }));
-    let query = format!(
-        "SELECT concat(type, ' ', identity), object::int8, definitions FROM (
-            SELECT catalog, object, array_agg(definition) AS definitions FROM ({}{catalogs}) d (catalog, object, definition)
-            WHERE object >= 16384 OR catalog = 'pg_namespace'::regclass GROUP BY 1, 2
-        ) d, pg_identify_object(catalog, object, 0) WHERE identity !~ '\\mpg_(temp|toast)'
-        UNION ALL SELECT name, 0, ARRAY[digest] FROM ({LARGE_OBJECTS}) l (name, digest)",
-        DEFINITIONS.replace("relacl", &of_relation)
-    );
-    let shared = SHARED.replace("datacl", &acl("datacl", "'d'", "datdba"));
-    let shared = admin.rows(&shared, &[&master_user]).await?;
-    let mut meanings = Schema::from_iter(shared.iter().map(|row| (row.get(0), row.get(1))));
-    for (database, rows) in query_each_database(server, &query).await? {
-        let numbered = rows.iter().filter(|row| row.get::<_, i64>(1) >= 16_384);
-        let names =
-            BTreeMap::from_iter(numbered.map(|row| (row.get::<_, i64>(1).to_string(), row.get(0))));
-        for row in &rows {
-            let parts = row.get::<_, Vec<&str>>(2).into_iter();
-            let digest = parts
-                .map(|it| fnv1a(by_names(it, &names).as_bytes()))
-                .fold(0, u64::wrapping_add);
-            meanings.insert(
-                format!("{} in {database}", row.get::<_, &str>(0)),
-                digest.to_string(),
-            );
-        }
+    let rows = match catalog {
+        // The names of a foreign key's triggers have their numbers in them.
+        "pg_trigger" => "WHERE NOT tgisinternal OR tgenabled <> 'O'",
+        _ => "",
+    };
+    format!(" UNION ALL SELECT tableoid, oid, concat({definition}) FROM {catalog} r {rows}")
+}
+
+impl SchemaReader<'_> {
+    async fn shared(&self, query: &str) -> Result<Schema, EngineError> {
+        let rows = self.admin.rows(query, &[&self.master_user]).await?;
+        Ok(rows.iter().map(|row| (row.get(0), row.get(1))).collect())
     }
-    Ok(meanings)
+
+    /// Runs a query of names and digests in each database.
+    async fn of_databases(&self, query: &str) -> Result<Schema, EngineError> {
+        let mut schema = Schema::new();
+        for (database, rows) in query_each_database(self.server, query).await? {
+            for row in rows {
+                let name: &str = row.get(0);
+                schema.insert(format!("{name} in {database}"), row.get(1));
+            }
+        }
+        Ok(schema)
+    }
+
+    /// A digest of each object's rows as they are stored.
+    async fn stored(&self) -> Result<Schema, EngineError> {
+        let catalogs = self.coverage.catalogs.iter();
+        let catalogs = String::from_iter(
+            catalogs
+                .map(|name| format!(" UNION ALL SELECT tableoid, oid, concat(r) FROM {name} r")),
+        );
+        let query = format!(
+            "SELECT concat(type, ' ', identity), digest::text FROM (
+                SELECT catalog, object, sum(hashtextextended(definition COLLATE \"C\", 0)) AS digest
+                FROM ({}{catalogs}) d (catalog, object, definition) WHERE object >= 16384 OR catalog = 'pg_namespace'::regclass GROUP BY 1, 2
+            ) d, pg_identify_object(catalog, object, 0) WHERE identity !~ '\\mpg_(temp|toast)'
+            UNION ALL SELECT '{LARGE_OBJECTS}', concat(count(*), ' ', sum(hashtextextended(concat(id, ' ', xmin), 0)))
+            FROM (SELECT loid, xmin FROM pg_largeobject UNION ALL SELECT oid, xmin FROM pg_largeobject_metadata) r (id, xmin)",
+            self.coverage.definitions
+        );
+        let mut schema = self.shared(&self.coverage.shared).await?;
+        schema.extend(self.of_databases(&query).await?);
+        Ok(schema)
+    }
+
+    /// A digest of each object that is the same after a change was undone, although the object or its parts have new numbers then.
+    /// It reads all definitions, so [`Self::stored`] goes first. Large objects are left to [`Self::large_objects`].
+    async fn meanings(&self) -> Result<Schema, EngineError> {
+        let kind = "(CASE relkind WHEN 'S' THEN 's' ELSE 'r' END)::\"char\"";
+        let Coverage {
+            catalogs,
+            definitions,
+            shared,
+        } = &self.coverage;
+        let query = format!(
+            "SELECT concat(type, ' ', identity), object::int8, definitions FROM (
+                SELECT catalog, object, array_agg(definition) AS definitions FROM ({}{}) d (catalog, object, definition)
+                WHERE object >= 16384 OR catalog = 'pg_namespace'::regclass GROUP BY 1, 2
+            ) d, pg_identify_object(catalog, object, 0) WHERE identity !~ '\\mpg_(temp|toast)'",
+            definitions.replace("relacl", &acl("relacl", kind, "relowner")),
+            String::from_iter(catalogs.iter().map(|name| meanings_in(name))),
+        );
+        let shared = shared.replace("datacl", &acl("datacl", "'d'", "datdba"));
+        let mut meanings = self.shared(&shared).await?;
+        for (database, rows) in query_each_database(self.server, &query).await? {
+            let numbered = rows.iter().filter(|row| row.get::<_, i64>(1) >= 16_384);
+            let names = BTreeMap::from_iter(
+                numbered.map(|row| (row.get::<_, i64>(1).to_string(), row.get(0))),
+            );
+            for row in &rows {
+                let parts = row.get::<_, Vec<&str>>(2).into_iter();
+                let digest = parts
+                    .map(|it| fnv1a(by_names(it, &names).as_bytes()))
+                    .fold(0, u64::wrapping_add);
+                let name: &str = row.get(0);
+                meanings.insert(format!("{name} in {database}"), digest.to_string());
+            }
+        }
+        Ok(meanings)
+    }
+
+    /// A digest of the content, owners and privileges of each database's large objects.
+    async fn large_objects(&self) -> Result<Schema, EngineError> {
+        let query = format!(
+            "SELECT '{LARGE_OBJECTS}', concat(count(*), ' ', sum(hashtextextended(part COLLATE \"C\", 0))) FROM (
+                SELECT concat((loid, pageno, md5(data))) FROM pg_largeobject
+                UNION ALL SELECT concat((oid, lomowner, {})) FROM pg_largeobject_metadata) r (part)",
+            acl("lomacl", "'L'", "lomowner")
+        );
+        self.of_databases(&query).await
+    }
 }
 
 /// A catalog's row with objects' names in place of their numbers, and without the positions of words in the statement that made it.
@@ -177,6 +158,12 @@ fn by_names(definition: &str, names: &BTreeMap<String, &str>) -> String {
     text
 }
 
+fn differences(before: &Schema, now: &Schema) -> BTreeSet<String> {
+    let names = before.keys().chain(now.keys());
+    let differing = names.filter(|name| before.get(*name) != now.get(*name));
+    differing.cloned().collect()
+}
+
 /// The objects that differ from the baseline.
 pub(super) async fn changed_objects(
     server: &RunningPostgres,
@@ -191,34 +178,45 @@ pub(super) async fn changed_objects(
             None => stored.insert(name.to_owned(), row.get(1)),
         };
     }
-    let differences = |before: &Schema, now: &Schema| {
-        let names = before.keys().chain(now.keys());
-        BTreeSet::from_iter(
-            names
-                .filter(|name| before.get(*name) != now.get(*name))
-                .cloned(),
-        )
+    let is_of_first_release = meant.is_empty();
+    let reader = SchemaReader {
+        server,
+        admin,
+        master_user,
+        coverage: if is_of_first_release {
+            Coverage::of_first_release()
+        } else {
+            Coverage::complete(admin).await?
+        },
     };
-    let changed = differences(&stored, &schema(server, admin, master_user).await?);
-    // An earlier release recorded no meanings.
-    if changed.is_empty() || meant.is_empty() {
+    let changed = differences(&stored, &reader.stored().await?);
+    if changed.is_empty() || is_of_first_release {
         return Ok(changed);
     }
-    Ok(differences(
-        &meant,
-        &meanings(server, admin, master_user).await?,
-    ))
+    let mut meanings = reader.meanings().await?;
+    if changed.iter().any(|name| name.starts_with(LARGE_OBJECTS)) {
+        meanings.extend(reader.large_objects().await?);
+    } else {
+        meant.retain(|name, _| !name.starts_with(LARGE_OBJECTS));
+    }
+    Ok(differences(&meant, &meanings))
 }
 
 pub(super) async fn record_baseline(
     server: &RunningPostgres,
     master_user: &str,
 ) -> Result<(), EngineError> {
-    let admin = Session::open(server, ADMIN_DATABASE).await?;
-    let stored = schema(server, &admin, master_user).await?;
-    let meant = meanings(server, &admin, master_user).await?;
+    let admin = &Session::open(server, ADMIN_DATABASE).await?;
+    let reader = SchemaReader {
+        server,
+        admin,
+        master_user,
+        coverage: Coverage::complete(admin).await?,
+    };
+    let stored = reader.stored().await?;
+    let meant = reader.meanings().await?.into_iter();
     let meant = meant
-        .into_iter()
+        .chain(reader.large_objects().await?)
         .map(|(name, digest)| (format!("{MEANING}{name}"), digest));
     let (names, digests): (Vec<_>, Vec<_>) = stored.into_iter().chain(meant).unzip();
     admin.run(&format!("BEGIN; DROP TABLE IF EXISTS {BASELINE}; CREATE TABLE {BASELINE} (name text, digest text)")).await?;

@@ -7,6 +7,7 @@ use quorate_engines::{EngineError, Subscription};
 
 use super::baseline::BASELINE;
 use super::session::{RELATIONS, Session, databases, texts};
+use super::triggers;
 use crate::conninfo::quote;
 use crate::roles::{identifier, literal};
 use crate::{ADMIN_DATABASE, REPLICATION_ROLE, RunningPostgres, Upstream};
@@ -15,6 +16,13 @@ use crate::{ADMIN_DATABASE, REPLICATION_ROLE, RunningPostgres, Upstream};
 pub(super) const NAME: &str = "rds_blue_green";
 /// Maximum tables added to a publication in one batch, since each takes a lock.
 const TABLES_AT_ONCE: usize = 50;
+
+/// A `FROM` clause that selects the present database's subscription as `s`.
+fn own_subscription() -> String {
+    format!(
+        "pg_subscription s WHERE subname = '{NAME}' AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())"
+    )
+}
 
 async fn slot_name(session: &Session) -> Result<String, EngineError> {
     Ok(session
@@ -78,9 +86,7 @@ pub(super) async fn subscribe(
         connect_timeout: Duration::from_secs(5),
     };
     let commits = if wanted.has_standby { "on" } else { "off" };
-    let own = format!(
-        "pg_subscription s WHERE subname = '{NAME}' AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())"
-    );
+    let own = own_subscription();
     for database in databases(server).await? {
         // Append overrides that disable the timeouts: a logical apply worker may be silent for longer than a physical standby.
         let conninfo = literal(&format!(
@@ -100,12 +106,13 @@ pub(super) async fn subscribe(
             let slot = slot_name(&session).await?;
             let fork = literal(&wanted.fork.0);
             let (options, demotion) = demotion(&session, &own).await?;
+            let held_back = triggers::hold_back();
             session.run(&format!(
                 "SET statement_timeout = 0;
                 CREATE SUBSCRIPTION {NAME} CONNECTION {conninfo} PUBLICATION {NAME}
                     WITH (create_slot = false, slot_name = '{slot}', copy_data = false, enabled = false, streaming = off{options});
                 SELECT pg_replication_origin_advance('pg_' || s.oid, {fork}) FROM {own};
-                DROP PUBLICATION {NAME}; {demotion}"
+                DROP PUBLICATION {NAME}; {held_back} {demotion}"
             )).await?;
         }
         if !session.texts(&format!("SELECT '' FROM {own} AND (subconninfo <> {conninfo} OR subsynccommit <> '{commits}' OR NOT subenabled)")).await?.is_empty() {
@@ -118,7 +125,7 @@ pub(super) async fn subscribe(
 
 /// A subscription's further options, and the SQL that makes an ordinary role its owner, with the privileges of the tables' owners.
 ///
-/// Before version 16, a logical replication worker runs users' triggers and constraints as the subscription's owner. That owner
+/// Before version 16, a logical replication worker runs users' constraints and index expressions as the subscription's owner. That owner
 /// must not be a superuser. Later workers act as each table's owner, and so need none of this, unless row security binds that owner.
 async fn demotion(
     session: &Session,
@@ -166,11 +173,19 @@ pub(super) async fn lagging(
 
 pub(super) async fn unlink(server: &RunningPostgres) -> Result<(), EngineError> {
     let slots = format!("pg_replication_slots WHERE starts_with(slot_name, '{NAME}')");
+    let own = own_subscription();
     for database in databases(server).await? {
         let session = Session::open(server, &database).await?;
-        if !session.texts(&format!("SELECT '' FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE subname = '{NAME}' AND datname = current_database()")).await?.is_empty() {
-            session.run(&format!("ALTER SUBSCRIPTION {NAME} DISABLE")).await?;
-            session.run(&format!("ALTER SUBSCRIPTION {NAME} SET (slot_name = NONE); DROP SUBSCRIPTION {NAME}")).await?;
+        if !session
+            .texts(&format!("SELECT '' FROM {own}"))
+            .await?
+            .is_empty()
+        {
+            let released = triggers::release(&own);
+            session
+                .run(&format!("ALTER SUBSCRIPTION {NAME} DISABLE"))
+                .await?;
+            session.run(&format!("{released} ALTER SUBSCRIPTION {NAME} SET (slot_name = NONE); DROP SUBSCRIPTION {NAME}")).await?;
         }
         session
             .run(&format!("DROP PUBLICATION IF EXISTS {NAME}"))

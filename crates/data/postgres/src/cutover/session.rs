@@ -81,7 +81,9 @@ pub(super) async fn query_each_database(
             .into_iter()
             .map(|database| async move {
                 let session = Session::open(server, &database).await?;
-                session.run("SET jit = off").await?;
+                session
+                    .run("SET jit = off; SET statement_timeout = 0")
+                    .await?;
                 Ok((database, session.rows(sql, &[]).await?))
             }),
     );
