@@ -169,6 +169,28 @@ def test_the_master_user_keeps_what_only_superusers_own_elsewhere(region, rds, l
     rds.ask_delete("owner")
 
 
+@pytest.mark.parametrize("change", ["nocreaterole", "rename to former"])
+def test_what_was_taken_from_the_master_user_comes_back_only_with_a_new_password(region, rds, later, change):
+    name = change.split()[0]
+    database = make(region, rds, name)
+    database.ask("create role boss login createrole password 'boss-pass-1' in role rds_superuser")
+    database.ask("drop database postgres")
+    boss = {"user": "boss", "password": "boss-pass-1"}
+    database.ask(f"revoke rds_superuser from {MASTER}; alter role {MASTER} {change}", **boss)
+    members = "select member::regrole::text from pg_auth_members where roleid in ('boss'::regrole, 'rds_superuser'::regrole)"
+    state = f"{members} union all select datname from pg_database order by 1"
+    before = database.ask(state, **boss)
+
+    upgrade(rds, name, later)
+    rds.wait(name, lambda found: found["EngineVersion"] == later, "it has the version", UPGRADED_S)
+    rds.wait_available(name, UPGRADED_S)
+    assert database.ask(state, **boss) == before
+
+    rds.modify(name, MasterUserPassword="fresh-pass-1")
+    assert database.one("select pg_has_role('rds_superuser', 'usage')", password="fresh-pass-1")
+    rds.ask_delete(name)
+
+
 def test_subscriptions_and_a_databases_own_settings_go_on_as_they_were(region, rds, later):
     publisher = Instance(region, "postgres", "publisher", series="15").database
     subscriber = make(region, rds, "subscriber")

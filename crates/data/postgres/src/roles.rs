@@ -91,9 +91,7 @@ async fn make_roles(client: &Client, want: &Bootstrap) -> Result<(), EngineError
     }
     make_role(client, REPLICATION_ROLE, "LOGIN REPLICATION").await?;
     run(client, "create the roles", &grant_predefined(want.version)).await?;
-    make_role(client, &want.master_user, "LOGIN").await?;
-    let sql = master_role(&want.master_user, &want.master_verifier);
-    run(client, "create the master user", &sql).await
+    make_master(client, &want.master_user, &want.master_verifier).await
 }
 
 /// Gives `rds_superuser` the predefined roles that a version has, and keeps `CREATEROLE` from handing out others.
@@ -123,16 +121,18 @@ pub(crate) fn grant_predefined(version: EngineVersion) -> String {
     sql
 }
 
-fn master_role(name: &str, verifier: &str) -> String {
-    format!(
+async fn make_master(client: &Client, name: &str, verifier: &str) -> Result<(), EngineError> {
+    make_role(client, name, "LOGIN").await?;
+    let sql = format!(
         "ALTER ROLE {0} LOGIN CREATEDB CREATEROLE PASSWORD {1}; GRANT rds_superuser TO {0} WITH ADMIN OPTION",
         identifier(name),
         literal(verifier)
-    )
+    );
+    run(client, "set the master user's password", &sql).await
 }
 
-/// Sets the master user's password. As in RDS this also restores the user's revoked privileges. Waits for the synchronous
-/// standby, as any commit.
+/// Sets the master user's password. As in RDS this also recreates a user that was dropped or renamed, and restores its revoked
+/// privileges. Waits for the synchronous standby, as any commit.
 ///
 /// # Errors
 /// [`EngineError::Parameter`] when the verifier is invalid, [`EngineError::Sql`].
@@ -144,8 +144,7 @@ pub async fn set_master_password(
     check_verifier(verifier)?;
     let client = server.admin.connect_somewhere(Commits::Synchronous).await;
     let client = client.map_err(sql_error("connect as the administrator"))?;
-    let sql = master_role(master_user, verifier);
-    run(&client, "set the master user's password", &sql).await
+    make_master(&client, master_user, verifier).await
 }
 
 /// Makes a database if it is not there.

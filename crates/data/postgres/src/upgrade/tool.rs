@@ -131,9 +131,11 @@ impl PostgresUpgrade {
         let old = start_privately(&self.old, &self.paths, config.clone()).await?;
         let census = take_census(&old).await;
         let subscriptions = Subscriptions::read(&old).await;
+        let had_default_database = has_default_database(&old).await;
         // Also after a failure: a crash would empty the unlogged tables.
         old.stop(StopMode::Fast, PRIVATE_WAIT).await?;
         let (census, subscriptions) = (census?, subscriptions?);
+        let had_default_database = had_default_database?;
         // The old server preloads nothing: it serves only `pg_upgrade`, and runs among the new version's libraries.
         config.parameters.remove(PRELOAD);
         if self.old.install.version().major >= LOGIN_TRIGGERS_SINCE {
@@ -149,6 +151,10 @@ impl PostgresUpgrade {
         let new = start_privately(&self.new, &self.place, later).await?;
         if self.old.install.version().major < KEPT_SINCE {
             subscriptions.restore(&new).await?;
+        }
+        if !had_default_database {
+            let doing = "leave out a database that was dropped";
+            run(&*new.admin().await?, doing, "DROP DATABASE postgres").await?;
         }
         confirm_census(&new, &census).await?;
         new.stop(StopMode::Fast, PRIVATE_WAIT).await.map(drop)
@@ -264,6 +270,13 @@ impl PostgresUpgrade {
             detail: reason::refusal(said, read),
         }
     }
+}
+
+/// Whether the database `postgres` exists. The upgrade's target has one from `initdb` in any case.
+async fn has_default_database(server: &RunningPostgres) -> Result<bool, EngineError> {
+    const QUERY: &str = "SELECT FROM pg_database WHERE datname = 'postgres'";
+    let rows = server.admin().await?.query(QUERY, &[]).await;
+    Ok(!rows.map_err(sql_error("ask for the databases"))?.is_empty())
 }
 
 /// Rejects an upgrade with logical slots, as AWS does: `pg_upgrade` would silently drop them.
