@@ -292,6 +292,31 @@ def test_a_promotion_heeds_a_recovery_target_that_the_delay_still_keeps_away(sou
         assert replica.one("select count(*) from journal") == rows
 
 
+@pytest.mark.parametrize("source", [("postgres", None)], ids=["postgres"], indirect=True)
+def test_a_recovery_target_that_is_already_past_costs_a_replica_nothing(source):
+    shop = source.database
+    aim_at(source)
+    set_postgres_delay(source, 0)
+    too_early = shop.one("select pg_current_wal_lsn()::text")
+    shop.ask("create table wanted as select 1 as n")
+    replica = replica_of(source, "mistyped")
+    set_postgres_delay(source, HOUR_S)
+    replica.wait(f"show {DELAY}", "1h")
+    shop.ask("insert into orders values (0); delete from wanted")
+    end = shop.one("select pg_current_wal_lsn()::text")
+    replica.wait(f"select pg_last_wal_receive_lsn() >= '{end}'", True)
+
+    aim_at(source, lsn=too_early)
+    once_available(source.api, source.api.reboot_db_instance, DBInstanceIdentifier="mistyped")
+    source.rds.wait_event("mistyped", "does not start")
+    # Any other follower is copied afresh after 12 s.
+    holds(lambda: "is rebuilt" not in str(events_of(source, "mistyped")), 20, "it keeps its data", pause=1)
+    aim_at(source)
+    source.rds.wait("mistyped", lambda found: found["DBInstanceStatus"] == "available", "available")
+    replica.wait("select count(*) from wanted", 1)
+    source.rds.ask_delete("mistyped")
+
+
 @pytest.mark.parametrize("source", [("mariadb", None)], ids=["mariadb"], indirect=True)
 def test_a_delayed_replica_that_differs_is_copied_afresh_only_without_its_delay(source):
     shop = source.database

@@ -1,7 +1,10 @@
 """Read replicas of MySQL and MariaDB take filters and writes. No other copy does, even with the same group."""
 
+import functools
+
 import pytest
 
+from harness.aws import PASSWORD
 from harness.matrix import ENGINES, WITHIN_S, open_site
 from harness.poll import holds, until
 from harness.restores import moment, restore
@@ -127,6 +130,12 @@ def test_a_filter_holds_on_the_replica_alone_through_restarts_and_ends_with_its_
     number = order(site, replica, also=both)
     assert (has(replica, "drafts", number), has(replica, "tmp_a", number)) == (False, True)
     assert replica.one("select 1", user="clerk", password="a-password", database=None) == 1
+    site.rds.wait_event(replica.identifier, "Run USE mysql before you change accounts")
+    for password in ("another-password", PASSWORD):
+        site.rds.wait_available("shop", WITHIN_S)
+        site.rds.modify("shop", MasterUserPassword=password)
+        logs_in = functools.partial(replica.one, "select 1", password=password)
+        until(logs_in, 60, "the replica has the master password", quiet=replica.ERRORS)
 
     site.shop.ask("insert into drafts values (-2)")
     promote(site, replica)

@@ -220,10 +220,10 @@ pub async fn set_master_password(
     master_user: &str,
     hash: &PasswordHash,
 ) -> Result<(), EngineError> {
-    for sql in master_statements(server, master_user, hash).await? {
-        server.run(MAKE_MASTER, &sql).await?;
-    }
-    Ok(())
+    let [create, alter, grant] = master_statements(server, master_user, hash).await?;
+    // A replica's filter of databases goes by the session's default database.
+    let statements = ["USE mysql", &create, &alter, &grant];
+    server.ask_apart(MAKE_MASTER, &statements).await
 }
 
 /// The condition on `mysql.user` for a master user that logs in by native authentication, with the password of the record.

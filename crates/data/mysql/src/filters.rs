@@ -6,13 +6,14 @@ use crate::admin::identifier;
 use crate::flavour::Flavour;
 
 const DO_DB: &str = "replicate_do_db";
+const IGNORE_DB: &str = "replicate_ignore_db";
 const DO_TABLE: &str = "replicate_do_table";
 const WILD_DO_TABLE: &str = "replicate_wild_do_table";
 const FILTERS: [&str; 6] = [
     DO_DB,
     DO_TABLE,
     WILD_DO_TABLE,
-    "replicate_ignore_db",
+    IGNORE_DB,
     "replicate_ignore_table",
     "replicate_wild_ignore_table",
 ];
@@ -23,6 +24,17 @@ const PLAIN_LITERALS: &str = "SET SESSION sql_mode = 'NO_BACKSLASH_ESCAPES'";
 #[must_use]
 pub fn is_filter(parameter: &str) -> bool {
     FILTERS.contains(&parameter.replace('-', "_").as_str())
+}
+
+/// The warning for a filter that lets a replica miss changes of accounts. The engines have no setting against that.
+#[must_use]
+pub fn filter_warning(parameter: &str) -> Option<String> {
+    [DO_DB, IGNORE_DB].contains(&parameter).then(|| {
+        format!(
+            "With {parameter}, the read replica applies DROP USER, REVOKE and other statements only if their session's default \
+             database passes the filter. Run USE mysql before you change accounts on the source, or filter by tables"
+        )
+    })
 }
 
 /// The entries of each filter that has some.

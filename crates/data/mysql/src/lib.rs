@@ -92,7 +92,7 @@ pub use copy::{CopyPlace, Pausing, Wait};
 pub use deleted_log::deleted_log;
 pub use events::note_disabled_events;
 pub use external::keep_external_source;
-pub use filters::is_filter;
+pub use filters::{filter_warning, is_filter};
 pub use flavour::Flavour;
 pub use follow::{
     FollowState, FollowerError, RunEnd, Source, StopPointRun, apply_received, apply_rest,

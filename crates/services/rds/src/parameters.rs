@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_control::{CatalogError, View};
 use quorate_engines::SettingsTaken;
-use quorate_postgres::raise_to;
+use quorate_postgres::{RECOVERY_TARGET, raise_to};
 use sha2::{Digest, Sha256};
 
 use crate::effective::{EffectiveError, effective_parameters, force_ssl};
@@ -128,16 +128,36 @@ pub(crate) const WRITABLE: &str = "read_only = 0";
 /// The parameters of a group that make a read replica differ from its source: a delay, filters, or writes of its own.
 pub(crate) fn replica_settings(view: &View, group: &str) -> Result<BTreeSet<String>, CatalogError> {
     let group = view.read::<ParameterGroup>(group)?;
-    let settings = group.into_iter().flat_map(|group| group.record.settings);
-    let named = settings.filter_map(|(name, setting)| {
+    Ok(group
+        .iter()
+        .flat_map(|it| differences(&it.record))
+        .collect())
+}
+
+/// Whether a read replica may hold what its source has not: data from before a mistake, or clients' own writes.
+pub(crate) fn may_hold_own_data(replica: &Instance, group: Option<&ParameterGroup>) -> bool {
+    let is_more_than_filter = |name: String| !quorate_mysql::is_filter(&name);
+    let has_target = |group: &ParameterGroup| {
+        let names = group.settings.keys();
+        names
+            .filter(|name| *name != "recovery_target_inclusive")
+            .any(|name| RECOVERY_TARGET.contains(&name.as_str()))
+    };
+    replica.may_be_delayed()
+        && (replica.is_replication_paused
+            || replica.replica_delay_s > Some(0)
+            || group.is_some_and(|it| has_target(it) || differences(it).any(is_more_than_filter)))
+}
+
+fn differences(group: &ParameterGroup) -> impl Iterator<Item = String> {
+    group.settings.iter().filter_map(|(name, setting)| {
         let is_off = ["", "0", "off"].contains(&setting.value.to_ascii_lowercase().as_str());
         if name == "read_only" {
             return is_off.then(|| WRITABLE.to_owned());
         }
-        let differs = name == quorate_postgres::APPLY_DELAY || quorate_mysql::is_filter(&name);
+        let differs = name == quorate_postgres::APPLY_DELAY || quorate_mysql::is_filter(name);
         (differs && !is_off).then(|| name.replace('-', "_"))
-    });
-    Ok(named.collect())
+    })
 }
 
 /// The [`replica_settings`] that a read replica loses when it goes from the first group to the second.
@@ -147,6 +167,12 @@ pub(crate) fn lost_replica_settings(
 ) -> Result<Vec<String>, CatalogError> {
     let (own, next) = (replica_settings(view, from)?, replica_settings(view, to)?);
     Ok(own.difference(&next).cloned().collect())
+}
+
+/// The warnings for a read replica that gets this group's parameters.
+pub(crate) fn replica_warnings(group: &ParameterGroup) -> impl Iterator<Item = String> {
+    let given = group.settings.iter().filter(|(_, it)| !it.value.is_empty());
+    given.filter_map(|(name, _)| quorate_mysql::filter_warning(&name.replace('-', "_")))
 }
 
 /// The message of the event for a parameter that has no effect.

@@ -10,12 +10,12 @@ use crate::agent::host::AgentHost;
 use crate::clusters::model::{Cluster, ClusterParameterGroup};
 use crate::clusters::multi_az::change_endpoints;
 use crate::clusters::records::{member_endpoint_id, protocol_of};
-use crate::decide::member::UpstreamFacts;
+use crate::decide::member::{MemberFacts, UpstreamFacts};
 use crate::decide::upgrade::can_follow;
 use crate::events::instance_event;
 use crate::model::{EventCategory, Follower, Instance, OptionGroup, ParameterGroup, Role};
 use crate::offerings::AUDIT_OPTION;
-use crate::parameters::WantedParameters;
+use crate::parameters::{WantedParameters, may_hold_own_data};
 use crate::proxies::Interruption;
 
 /// The catalog records that an agent needs to run one server of a DB instance, as read in one poll.
@@ -110,6 +110,11 @@ impl Assignment {
     /// is being decommissioned, so that another node can take over.
     pub(crate) fn wants_standby(&self) -> bool {
         self.instance().settings.multi_az || self.primary_leaves
+    }
+
+    /// Whether a fresh copy in place of this member's might lose something that a user keeps on purpose.
+    pub(crate) fn may_hold_own_data(&self, facts: &MemberFacts) -> bool {
+        facts.is_replica && may_hold_own_data(self.instance(), self.group.as_ref())
     }
 
     pub(crate) fn wanted(&self) -> Result<WantedParameters, StepError> {

@@ -7,7 +7,7 @@ use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::decide::member::MemberFacts;
 use crate::decide::renewal::{RenewalStep, decide_standby_renewal};
-use crate::model::{EngineState, Instance, Order};
+use crate::model::{EngineState, EventCategory, Instance, Order};
 use crate::proxies::Interruption;
 
 impl Member {
@@ -153,6 +153,23 @@ impl Member {
             return Ok(true);
         }
         Ok(false)
+    }
+
+    /// Records why this read replica cannot follow its source and is not copied afresh, or that this is over.
+    pub(super) async fn note_broken(
+        &self,
+        assignment: &Assignment,
+        why: Option<String>,
+    ) -> Result<(), StepError> {
+        let is_broken = why.is_some();
+        if is_broken != assignment.instance().is_replication_broken {
+            let message =
+                why.map(|why| format!("{why}, promote it, or rebuild it by quorate copies"));
+            let event = message.as_deref().map(|it| (it, EventCategory::Failure));
+            let note = |instance: &mut Instance| instance.is_replication_broken = is_broken;
+            assignment.change(&self.host, event, note).await?;
+        }
+        Ok(())
     }
 
     /// Records whether a user has paused this read replica.

@@ -13,6 +13,7 @@ use crate::model::{
     EngineState, EventCategory, Instance, MemberReport, MemberState, Order, ParametersApplied,
     Status, Takeover,
 };
+use crate::parameters::replica_warnings;
 use crate::proxies::Interruption;
 
 impl Member {
@@ -221,10 +222,12 @@ impl Member {
         if *before == applied {
             return Ok(false);
         }
-        let news = applied.news(before);
-        let reported = news
-            .as_deref()
-            .map(|news| (news, EventCategory::ConfigurationChange));
+        let mut news = Vec::from_iter(applied.news(before));
+        if assignment.instance().source.is_some() && before.digest != applied.digest {
+            news.extend(assignment.group.iter().flat_map(replica_warnings));
+        }
+        let news = news.join(". ");
+        let reported = (!news.is_empty()).then_some((&*news, EventCategory::ConfigurationChange));
         assignment
             .change(&self.host, reported, |instance| {
                 instance.parameters_applied = applied.clone()

@@ -63,8 +63,10 @@ impl Member {
                 engine.realign(self, assignment, facts, &upstream).await?
             }
             // A follower whose server fails to start may have diverged from its new source. It is rebuilt, like one that cannot
-            // stream.
-            MemberStep::StartFollower(Some(_)) if self.starts.rests(assignment) => {
+            // stream. A replica with data of its own waits for its user: a recovery target may be all that is wrong.
+            MemberStep::StartFollower(Some(_))
+                if self.starts.rests(assignment) && !assignment.may_hold_own_data(facts) =>
+            {
                 return engine.watch_unstarted(self, assignment, facts).await;
             }
             MemberStep::StartLeader | MemberStep::StartFollower(_)

@@ -6,7 +6,6 @@ use quorate_mysql::{RunningMysql, delay_in_force};
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::member::Member;
-use crate::model::{EventCategory, Instance};
 
 impl Member {
     /// The server ids that this member has had so far. Its own writes are logged under them.
@@ -37,15 +36,10 @@ impl Member {
         } else {
             None
         };
-        let is_kept = kept.is_some();
-        if is_kept != assignment.instance().is_replication_broken {
-            let message = failure.zip(kept).map(|(why, kept)| {
-                format!("The read replica differs from its source: {why}. {kept}, promote it, or rebuild it by quorate copies")
-            });
-            let event = message.as_deref().map(|it| (it, EventCategory::Failure));
-            let note = |instance: &mut Instance| instance.is_replication_broken = is_kept;
-            assignment.change(&self.host, event, note).await?;
-        }
-        Ok(is_kept)
+        let why = failure
+            .zip(kept)
+            .map(|(why, kept)| format!("The read replica differs from its source: {why}. {kept}"));
+        self.note_broken(assignment, why).await?;
+        Ok(kept.is_some())
     }
 }

@@ -180,8 +180,14 @@ impl Member {
             silent_for,
             fresh,
         });
+        let is_kept = step == StreamStep::Copy && assignment.may_hold_own_data(facts);
+        if facts.is_replica {
+            let why = "The read replica gets no more log from its source. It is delayed, so it is not copied afresh. Set its delay to 0";
+            self.note_broken(assignment, is_kept.then(|| why.to_owned()))
+                .await?;
+        }
         match (step, upstream) {
-            (StreamStep::Copy, Some(upstream)) if !self.tries.rests() => {
+            (StreamStep::Copy, Some(upstream)) if !is_kept && !self.tries.rests() => {
                 tracing::warn!(instance = %assignment.id(), "the follower receives no stream: a fresh copy is made beside the current one");
                 let version = &assignment.instance().settings.engine_version;
                 if let Err(e) = self.begin_fresh(assignment, upstream, version) {
