@@ -295,7 +295,8 @@ def test_no_trigger_fires_twice_and_no_constraint_runs_as_a_superuser_on_the_gre
     source = create_source(make_region)
     shop, modes = source.database, "select string_agg(tgenabled::text, '' order by oid) from pg_trigger"
     shop.ask(
-        """create function is_superuser() returns bool return (select rolsuper from pg_roles where rolname = current_user);
+        """create function is_superuser() returns bool
+            return (select rolsuper from pg_roles where rolname = current_user);
         alter table ledger add check (not is_superuser());
         create table audit (n serial primary key, id int) partition by hash (n);
         create table audit_0 partition of audit for values with (modulus 1, remainder 0);
