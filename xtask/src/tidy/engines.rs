@@ -55,6 +55,7 @@ const INDIRECT: [&str; 14] = [
 const ADAPTERS: &[&str] = &[
     // These paths speak a wire protocol, or parse a dialect of SQL.
     "data/proxy/",
+    "data/sql-lexer/",
     "edge/gateway/",
     "services/data-api/",
     "services/insights/",

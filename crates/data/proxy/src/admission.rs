@@ -17,13 +17,13 @@ use crate::shared::{RETRY_AWAY, Server, Shared};
 const LOGINS_MAX: usize = 2;
 const WAKE_EVERY: Duration = Duration::from_secs(1);
 
-/// What a server gave a connection at its login.
+/// The outcome of a connection's login at a server.
 pub(crate) struct Welcome<G> {
     /// When the login began.
     pub(crate) began: Instant,
     /// A digest of what the server reads only at a login, such as the role's settings or the account's global privileges.
     pub(crate) account_digest: Vec<u8>,
-    /// What a client is told at its own login.
+    /// The server's greeting, which a client gets at its own login.
     pub(crate) greeting: G,
 }
 

@@ -98,7 +98,7 @@ impl<'a> Iterator for Lexer<'a> {
 
 /// A query that only selects one function without arguments, such as `SELECT lastval() AS id`.
 pub(crate) struct LoneCall<'a> {
-    /// What follows the call, or an alias that keeps the name of its column.
+    /// The text after the call, or an alias that keeps the name of its column.
     tail: Cow<'a, [u8]>,
 }
 

@@ -27,7 +27,7 @@ pub(crate) trait Server: Pooled + Sized {
     /// The protocol-specific state that a DB proxy keeps across its clients' sessions.
     type Cache: Default + Send + Sync;
 
-    /// What a client is told at its login.
+    /// The server's greeting, which a client gets at its login.
     type Greeting: Clone + Send + Sync;
 
     fn welcome(&self) -> &Arc<Welcome<Self::Greeting>>;
