@@ -76,6 +76,14 @@ def test_one_damaged_copy_costs_nothing(name):
             trial.subject.check_restore()
 
 
+def test_a_journal_that_goes_back_under_a_restarted_node_is_found():
+    """A recovered journal is appended to, so the loss leaves no hole. The first round's power cut brings that about."""
+    with matrix_of(["catalog"], seed=1) as matrix:
+        for case in ("synced short running", "N.jnl older running"):
+            (trial,) = matrix.play([Case.parse(f"catalog follower {case}")], None)
+            assert not trial.finding
+
+
 @pytest.mark.parametrize("name", ["binlog.index", "relay.index"])
 def test_the_index_of_a_log_is_verified_before_a_start(name):
     """The engine starts on a damaged one, and its agent then fails on it in each pass."""

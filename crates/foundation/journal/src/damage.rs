@@ -1,6 +1,7 @@
 //! Distinguishes corruption from other failures, and records it in the file `damaged` of the database's folder.
 
-use std::io;
+use std::fs::File;
+use std::io::{self, Write};
 use std::path::Path;
 
 use nix::errno::Errno;
@@ -18,7 +19,11 @@ pub fn damage_in(folder: &Path) -> Option<String> {
 /// # Errors
 /// When the folder cannot be written.
 pub fn note_damage(folder: &Path, why: &str) -> io::Result<()> {
-    std::fs::write(folder.join(NOTE), why)
+    let mut note = File::create(folder.join(NOTE))?;
+    note.write_all(why.as_bytes())?;
+    // Some damage leaves no other trace, so the note must outlast a power cut.
+    note.sync_all()?;
+    File::open(folder)?.sync_all()
 }
 
 pub(crate) fn damaged(why: String) -> io::Error {

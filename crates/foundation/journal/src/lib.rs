@@ -20,6 +20,7 @@ mod needed;
 mod rewrite;
 mod scrub;
 mod syncs;
+mod tail;
 
 pub use damage::{damage_in, note_damage};
 pub use database::{Database, free_bytes};

@@ -10,7 +10,7 @@ use std::time::Duration;
 use fjall::{AbstractTree, KeyspaceCreateOptions};
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::damage::{damage_of, damaged};
+use crate::damage::{damage_in, damage_of, damaged};
 use crate::extent::check_length;
 use crate::inspection::check_journals;
 use crate::manifests::{check_format, check_manifest, check_meta_keyspace};
@@ -44,7 +44,7 @@ pub fn scrub(folder: &Path) -> fjall::Result<Option<String>> {
         return Ok(None);
     };
     match check_files(&db, folder) {
-        Ok(()) => Ok(None),
+        Ok(()) => Ok(damage_in(folder)),
         Err(error) => damage_of(&error).map(Some).ok_or(error),
     }
 }

@@ -15,11 +15,13 @@ use std::sync::{Mutex, PoisonError};
 use fjall::PersistMode;
 
 use crate::batches::complete_batches;
+use crate::damage::note_damage;
 use crate::extent::Extent;
 use crate::inspection::{journal, journals};
 use crate::mark::SyncMark;
 use crate::needed::Witnesses;
 use crate::rewrite::rewrite;
+use crate::tail::JournalTail;
 
 /// Open handles to those journals of one database that may still need an fsync.
 pub(crate) struct Syncs {
@@ -35,6 +37,7 @@ struct State {
     /// The number of keyspaces that `extent` has durably.
     durable_keyspaces: Option<u64>,
     witnesses: Witnesses,
+    tail: Option<JournalTail>,
     has_failed: bool,
 }
 
@@ -57,9 +60,12 @@ impl Syncs {
             extent: Extent::reset(folder)?,
             durable_keyspaces: None,
             witnesses: Witnesses::default(),
+            tail: None,
             has_failed: false,
         };
-        state.record(&state.sync_journals(db, next)?)?;
+        let extent = state.sync_journals(db, next)?;
+        state.follow_tail(&extent, folder)?;
+        state.record(&extent)?;
         Ok(Syncs {
             folder: folder.to_owned(),
             state: Mutex::new(state),
@@ -92,6 +98,7 @@ impl State {
         db.persist(PersistMode::Buffer)?;
         let is_newer = self.open_newer(folder)?;
         let mut extent = self.sync_journals(db, written)?;
+        self.follow_tail(&extent, folder)?;
         self.witnesses.note(extent.journal, witnesses);
         extent.needed = self.witnesses.needed(folder)?;
         if is_newer {
@@ -103,6 +110,28 @@ impl State {
         }
         self.record(&extent)?;
         Ok(self.mark.write(written)?)
+    }
+
+    /// Notes damage if the journal has lost its end since the last sync. The rows are still in memory, so the database goes on until
+    /// its next scrub or start.
+    fn follow_tail(&mut self, extent: &Extent, folder: &Path) -> io::Result<()> {
+        let Some(newest) = self.open.get(&extent.journal) else {
+            return Ok(());
+        };
+        // Read first: a cut between the two reads must not be in the next tail unseen.
+        let next = JournalTail::read(extent.journal, newest, extent.journal_bytes)?;
+        if let Some(tail) = &self.tail
+            && let Some(file) = self.open.get(&tail.journal)
+            && !tail.is_still_in(file)?
+        {
+            let path = journal(folder, tail.journal);
+            let why = format!("the journal {} has lost synced batches", path.display());
+            tracing::error!(why, "a database is damaged");
+            note_damage(folder, &why)?;
+            self.tail = None;
+        }
+        self.tail = next.or(self.tail.take());
+        Ok(())
     }
 
     fn record(&mut self, extent: &Extent) -> io::Result<()> {

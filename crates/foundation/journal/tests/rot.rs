@@ -174,6 +174,35 @@ fn a_database_whose_scrub_is_clean_opens_again() {
 }
 
 #[test]
+fn a_journal_that_goes_back_under_its_open_database_is_damaged() {
+    // The next batch is shorter than what was lost, or longer.
+    for next_bytes in [1, 5_000] {
+        let folder = tempfile::tempdir().unwrap();
+        write(folder.path());
+        let db = open(folder.path()).unwrap();
+        let keyspace = db.keyspace("rows", KeyspaceCreateOptions::default).unwrap();
+        let put = |key: u8, bytes: u64| {
+            let noise = (0..bytes).map(|at| xxh3_64_with_seed(&[key], at).to_le_bytes()[0]);
+            keyspace.insert([key], Vec::from_iter(noise)).unwrap();
+            db.sync().unwrap();
+        };
+        let journal = File::options()
+            .write(true)
+            .open(folder.path().join("0.jnl"))
+            .unwrap();
+        put(1, 100);
+        let earlier = journal.metadata().unwrap().len();
+        put(2, 100);
+        assert_eq!(scrub(folder.path()).unwrap(), None);
+        journal.set_len(earlier).unwrap();
+        put(3, next_bytes);
+        let found = scrub(folder.path()).unwrap().unwrap();
+        assert!(found.contains("has lost synced batches"), "{found}");
+        assert_eq!(damage_in(folder.path()), Some(found));
+    }
+}
+
+#[test]
 fn an_older_journal_may_go_only_once_its_rows_are_in_tables() {
     for is_flushed in [false, true] {
         let folder = tempfile::tempdir().unwrap();
