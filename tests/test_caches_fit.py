@@ -124,6 +124,20 @@ def test_the_messages_of_a_resharding_evict_no_keys(caches):
     until(lambda: limits() == {limit}, 20, "the limit holds again")
 
 
+def test_a_resharding_that_a_parameter_holds_up_ends_when_that_is_changed(caches):
+    parameters = {"cluster-enabled": "yes"}
+    shape = {"NumNodeGroups": 2, "ReplicasPerNodeGroup": 0, "AutomaticFailoverEnabled": True}
+    follow_slots(create(caches, "strict", parameters, **shape)).set("a", 1)
+    set_parameters(caches, "strict", {"min-replicas-to-write": "1"})
+    caches.wait_group("strict")
+    caches.api.modify_replication_group_shard_configuration(
+        ReplicationGroupId="strict", NodeGroupCount=1, NodeGroupsToRemove=["0002"], ApplyImmediately=True
+    )
+    until(lambda: "NOREPLICAS" in str(caches.events("strict")), 90, "an event names the cause")
+    set_parameters(caches, "strict", {"min-replicas-to-write": "0"})
+    assert follow_slots(caches.wait_group("strict", 150)).get("a") == "1"
+
+
 def test_a_key_moves_although_no_client_may_send_as_much(caches):
     limits = {"cluster-enabled": "yes", "client-query-buffer-limit": "1048576", "proto-max-bulk-len": "1048576"}
     shape = {"NumNodeGroups": 2, "ReplicasPerNodeGroup": 0, "AutomaticFailoverEnabled": True}

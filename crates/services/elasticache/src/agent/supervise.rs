@@ -47,6 +47,10 @@ impl Member {
         }
         let mut joins = false;
         if cache.record.settings.cluster_mode {
+            if self.cluster.stalled.is_some() {
+                // A pass ends at a failed move of slots, and a change of parameters may be what frees it.
+                self.apply(cache, record).await?;
+            }
             let reconciled = self.reconcile_cluster(cache, shard).await?;
             self.allow_votes(cache, shard).await?;
             self.keep_in_sync(cache, shard).await?;
