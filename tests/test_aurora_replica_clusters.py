@@ -108,6 +108,11 @@ def test_a_promoted_replica_cluster_takes_writes_and_stands_alone(clusters, sour
     writer, reader = replica
     with pytest.raises(clusters.api.exceptions.InvalidDBClusterStateFault, match="replication source of replica"):
         clusters.api.delete_db_cluster(DBClusterIdentifier=SOURCE, SkipFinalSnapshot=True)
+    events = {"awake": "enable", "asleep": "disable"} if isinstance(clusters, MysqlClusters) else {}
+    for name, status in events.items():
+        source.ask(f"create event {name} on schedule every 1 year {status} do set @ran = 1")
+    if events:
+        writer.wait("select group_concat(name) from mysql.rds_disabled_events", "asleep")
     before = source.one(ROWS)
     writer.wait(ROWS, before)
     promoted = clusters.api.promote_read_replica_db_cluster(DBClusterIdentifier=REPLICA)
@@ -115,6 +120,9 @@ def test_a_promoted_replica_cluster_takes_writes_and_stands_alone(clusters, sour
     described = clusters.wait(REPLICA, lambda found: found["Status"] == "available", "promoted")
     assert "ReplicationSourceIdentifier" not in described
     writer.ask("insert into kept values (100)")
+    for name, status in events.items():
+        asked = f"select status from information_schema.events where event_name = '{name}'"
+        assert writer.one(asked) == f"{status.upper()}D"
     source.ask("insert into kept values (200)")
     reader.wait(ROWS, before + 1)
     hand_over(clusters, REPLICA)

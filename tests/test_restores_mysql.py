@@ -74,6 +74,57 @@ def test_statements_that_no_client_can_replay_are_restored(rds, source, restored
     assert (copy.one("select count(*) from orders"), copy.one("select count(*) from safe")) == (5, 2)
 
 
+def test_a_log_that_needs_its_sources_parameters_is_restored_without_their_group(region, rds, engine):
+    (offered,) = rds.api.describe_db_engine_versions(Engine=engine, DefaultOnly=True)["DBEngineVersions"]
+    group, family = {"DBParameterGroupName": f"odd-{engine}"}, offered["DBParameterGroupFamily"]
+    rds.api.create_db_parameter_group(**group, DBParameterGroupFamily=family, Description="odd")
+    names = ["lower_case_table_names", *(["partial_revokes"] if engine == "mysql" else [])]
+    rows = [{"ParameterName": name, "ParameterValue": "1", "ApplyMethod": "pending-reboot"} for name in names]
+    rds.api.modify_db_parameter_group(**group, Parameters=rows)
+    odd = MysqlDatabase(region, rds.create("odd", Engine=engine, **group))
+    wait_restorable(rds, "odd")
+    with odd.connect() as session:
+        session.execute("create table Orders (n int primary key)")
+        session.execute("insert into ORDERS values (1)")
+        session.execute("create user clerk")
+        session.execute("grant select on *.* to clerk")
+        if engine == "mysql":
+            session.execute("revoke select on shop.* from clerk")
+        else:
+            session.execute("set innodb_strict_mode = 0")
+            session.execute(f"create table wide ({', '.join(f'c{n} varchar(60)' for n in range(60))})")
+    questions = ("show tables", "select * from orders", "show grants for clerk")
+    copy = restore(rds, odd, "odd-copy", moment())
+    assert list(map(copy.ask, questions)) == list(map(odd.ask, questions))
+    # MySQL starts with no other value than that of its data.
+    assert copy.one("select @@lower_case_table_names") == (engine == "mysql")
+    for name in ("odd", "odd-copy"):
+        rds.delete(name)
+
+
+@pytest.mark.parametrize("engine", ["mariadb"], indirect=True)
+def test_a_change_of_the_case_of_names_hides_no_table(region, rds, engine):
+    (offered,) = rds.api.describe_db_engine_versions(Engine=engine, DefaultOnly=True)["DBEngineVersions"]
+    group, family = {"DBParameterGroupName": "cased"}, offered["DBParameterGroupFamily"]
+    rds.api.create_db_parameter_group(**group, DBParameterGroupFamily=family, Description="cased")
+    cased = MysqlDatabase(region, rds.create("cased", Engine=engine, **group))
+    cased.ask("create table Orders as select 1 as n")
+    row = {"ParameterName": "lower_case_table_names", "ParameterValue": "1", "ApplyMethod": "pending-reboot"}
+    rds.api.modify_db_parameter_group(**group, Parameters=[row])
+
+    def reboot():
+        rds.wait_available("cased")
+        rds.api.reboot_db_instance(DBInstanceIdentifier="cased")
+        rds.wait_available("cased")
+
+    reboot()
+    rds.wait_event("cased", "the names of the existing tables need the other value")
+    cased.ask("rename table Orders to orders")
+    reboot()
+    cased.wait("select n from ORDERS", 1)
+    rds.delete("cased")
+
+
 @pytest.mark.parametrize("engine", ["mariadb"], indirect=True)
 def test_a_table_that_a_failed_replacement_has_dropped_is_gone(source, restored):
     source.ask("create table replaced (id int)")

@@ -409,6 +409,27 @@ def test_a_dump_of_all_databases_locks_nobody_out(region, rds, orders):
     faults.wait_in_sync(region, NAME, WITHIN_S)
 
 
+@pytest.mark.parametrize("locked", ["'rdsrepladmin'", "'rdsrepladmin', 'rdsadmin'"], ids=["followers", "both"])
+def test_accounts_that_are_locked_just_before_a_failover_are_restored(region, rds, engine, orders, locked):
+    def count(words):
+        return sum(words in event for event in rds.events(NAME))
+
+    faults.wait_in_sync(region, NAME, WITHIN_S)
+    restored, undone = count("have been restored"), count("is undone")
+    lock = {
+        "mariadb": "global_priv set Priv = json_set(Priv, '$.account_locked', true)",
+        "mysql": "user set account_locked = 'Y'",
+    }
+    with orders.connect() as session:
+        session.execute(f"update mysql.{lock[engine]} where user in ({locked})")
+        session.execute("flush privileges")
+    fail_over(region, rds, orders)
+    until(lambda: count("have been restored") > restored, WITHIN_S, "the accounts are restored")
+    assert "ACCOUNT LOCK" not in orders.one("show create user rdsrepladmin")
+    faults.wait_in_sync(region, NAME, WITHIN_S)
+    assert count("is undone") == undone
+
+
 def test_a_replaced_primary_follows_with_the_tables_that_it_had_open(region, rds, orders):
     def stops():
         return sum("could not apply" in event for event in rds.events(NAME))

@@ -222,8 +222,11 @@ pub async fn set_master_password(
 ) -> Result<(), EngineError> {
     let [create, alter, grant] = master_statements(server, master_user, hash).await?;
     // A replica's filter of databases goes by the session's default database.
-    let statements = ["USE mysql", &create, &alter, &grant];
-    server.ask_apart(MAKE_MASTER, &statements).await
+    // No session of its own is opened: after a dump has replaced the accounts, the administrator cannot log in.
+    for sql in ["USE mysql", &create, &alter, &grant] {
+        server.run(MAKE_MASTER, sql).await?;
+    }
+    Ok(())
 }
 
 /// The condition on `mysql.user` for a master user that logs in by native authentication, with the password of the record.

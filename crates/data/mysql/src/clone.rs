@@ -15,7 +15,7 @@ use crate::binlog::end_of;
 use crate::copy::{CopyPlace, Wait, add_log, is_log, remove_files};
 use crate::follow::text;
 use crate::memory_tables;
-use crate::replay::{START_MAX, STOP_MAX, transactions_of};
+use crate::replay::{STOP_MAX, transactions_of};
 use crate::running::RunningMysql;
 use crate::still::copy_tree;
 use crate::writes::WAIT;
@@ -37,8 +37,7 @@ impl RunningMysql {
         let aside = to.server.paths().root().join("other-tables");
         let has_others = self.clone_with_others(&data, &aside).await?;
         // Only a server that has recovered the clone can tell which transactions it has.
-        let running = to.server.launch(to.config, &to.admin_password).await?;
-        running.wait_ready(START_MAX).await?;
+        let running = to.server.start(to.config, &to.admin_password).await?;
         let has = transactions_of(&running).await?;
         memory_tables::note_in_clone(&running).await?;
         running.process().stop(STOP_MAX).await?;

@@ -66,6 +66,7 @@ mod standby;
 mod standing;
 mod still;
 mod succession;
+mod table_case;
 mod temporary;
 mod time_zones;
 mod tools;
@@ -112,6 +113,7 @@ pub use paths::MysqlPaths;
 pub use plugin::lacks_tokens;
 pub use procedures::{forget_delay, keep_configuration, replica_delay};
 pub use relay::{BinlogFile, BinlogLeg};
+pub use replay::REPLAY_PARAMETERS;
 pub use running::RunningMysql;
 pub use server::{MysqlHost, MysqlServer};
 pub use sql::{MysqlUpgradeTool, admin_password};
@@ -119,6 +121,7 @@ pub use standby::{
     StandbyState, admit_standby, commit_once, go_on_alone, listen_to_standby, standby_state,
     standby_user, wait_for_standby,
 };
+pub use table_case::{LOWER_CASE, record_table_case};
 pub use tools::install_in_place;
 pub use trial::{describe_mysql, try_mysql};
 pub use undo::{keep_last_log, undo_unanswered};

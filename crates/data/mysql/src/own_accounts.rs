@@ -64,16 +64,18 @@ impl AdminAccount {
 
     /// A query for the account's password hash, as long as it has its privileges. The audit log shows queries, but not their rows.
     fn question(&self) -> String {
-        let hash_if_complete = match self.flavour {
+        let (hash, is_complete) = match self.flavour {
             // The lower 30 bits of `access` are the privileges that every version has.
-            Flavour::Mariadb => {
-                "JSON_VALUE(Priv, '$.authentication_string') FROM mysql.global_priv \
-                 WHERE ~CAST(JSON_VALUE(Priv, '$.access') AS UNSIGNED) & 1073741823 = 0 \
-                 AND NOT COALESCE(JSON_CONTAINS(Priv, 'true', '$.account_locked'), 0)"
-            }
-            Flavour::Mysql => "authentication_string FROM mysql.user WHERE Super_priv = 'Y'",
+            Flavour::Mariadb => (
+                "JSON_VALUE(Priv, '$.authentication_string')",
+                "~CAST(JSON_VALUE(Priv, '$.access') AS UNSIGNED) & 1073741823 = 0",
+            ),
+            Flavour::Mysql => ("authentication_string", "Super_priv = 'Y'"),
         };
-        format!("SELECT {hash_if_complete} AND User = '{ADMIN_USER}' AND Host = 'localhost'")
+        let open = open_accounts(self.flavour);
+        format!(
+            "SELECT {hash} FROM {open} AND {is_complete} AND User = '{ADMIN_USER}' AND Host = 'localhost'"
+        )
     }
 
     fn has_own_hash(&self, row: &Row) -> bool {
@@ -81,7 +83,28 @@ impl AdminAccount {
     }
 }
 
-/// Detects the loss of Quorate's administrator account, from a dedicated session that stays open.
+/// A `FROM` clause for the accounts that are neither locked nor expired.
+fn open_accounts(flavour: Flavour) -> &'static str {
+    match flavour {
+        Flavour::Mariadb => {
+            "mysql.global_priv WHERE NOT COALESCE(JSON_CONTAINS(Priv, 'true', '$.account_locked'), 0) \
+             AND COALESCE(JSON_VALUE(Priv, '$.password_last_changed'), 1) <> 0"
+        }
+        Flavour::Mysql => "mysql.user WHERE account_locked = 'N' AND password_expired = 'N'",
+    }
+}
+
+/// A query that yields a row as long as followers can log in, and read the log.
+fn followers_question(flavour: Flavour) -> String {
+    let may_follow = match flavour {
+        Flavour::Mariadb => "CAST(JSON_VALUE(Priv, '$.access') AS UNSIGNED) & 524288",
+        Flavour::Mysql => "Repl_slave_priv = 'Y'",
+    };
+    let open = open_accounts(flavour);
+    format!("SELECT 1 FROM {open} AND {may_follow} AND User = '{REPLICATION_USER}' AND Host = '%'")
+}
+
+/// Detects the loss of Quorate's accounts, from a dedicated session that stays open.
 pub(crate) struct AccountWatch {
     account: AdminAccount,
     session: AdminConnection,
@@ -103,15 +126,24 @@ impl AccountWatch {
         }
     }
 
-    async fn is_lost(&self) -> Result<bool, EngineError> {
+    async fn has_accounts(&self, leads: bool) -> Result<bool, EngineError> {
+        let rows = self.session.ask(DOING, &self.account.question()).await?;
+        if !rows.iter().any(|row| self.account.has_own_hash(row)) {
+            return Ok(false);
+        }
+        let question = followers_question(self.account.flavour);
+        Ok(!leads || !self.session.ask(DOING, &question).await?.is_empty())
+    }
+
+    async fn is_lost(&self, leads: bool) -> Result<bool, EngineError> {
         // Limit lock waits on the server. A client-side timeout would close this connection, and without the account no new one
         // could log in.
         self.session.ask(DOING, WAIT).await?;
-        let is_there = match self.session.ask(DOING, &self.account.question()).await {
+        let is_there = match self.has_accounts(leads).await {
             Err(error) if error.mysql_code() == Some(NO_SUCH_TABLE) => false,
             // Another session holds a lock on the table.
             Err(error) if error.mysql_code() == Some(LOCK_WAIT_TIMEOUT) => return Ok(false),
-            rows => rows?.iter().any(|row| self.account.has_own_hash(row)),
+            found => found?,
         };
         let mut since = self.lost_since.lock().expect("no holder panics");
         *since = (!is_there).then(|| since.unwrap_or_else(Instant::now));
@@ -137,7 +169,7 @@ pub async fn keep_own_accounts(
     leads: Option<&Bootstrap>,
 ) -> Result<bool, EngineError> {
     let watch = server.account_watch();
-    if !watch.is_lost().await? {
+    if !watch.is_lost(leads.is_some()).await? {
         return Ok(false);
     }
     watch
@@ -164,17 +196,18 @@ async fn restore_shared_accounts(
         let drop = format!("DROP USER IF EXISTS '{user}'@'{host}'");
         server.run(DOING, &drop).await?;
     }
-    let has = async |user: &str| {
-        let query = format!(
-            "SELECT 1 FROM mysql.user WHERE User = {} AND Host = '%'",
-            literal(user)?
-        );
-        Ok::<_, EngineError>(!server.ask(DOING, &query).await?.is_empty())
-    };
-    if !has(REPLICATION_USER).await? {
+    let lacks =
+        async |query: &str| Ok::<_, EngineError>(server.ask(DOING, query).await?.is_empty());
+    if lacks(&followers_question(server.flavour())).await? {
+        let drop = format!("DROP USER IF EXISTS '{REPLICATION_USER}'@'%'");
+        server.run(DOING, &drop).await?;
         make_certified(server, REPLICATION_USER, &want.follower_subject).await?;
     }
-    if !has(&want.master_user).await? {
+    let master = format!(
+        "SELECT 1 FROM mysql.user WHERE User = {} AND Host = '%'",
+        literal(&want.master_user)?
+    );
+    if lacks(&master).await? {
         set_master_password(server, &want.master_user, &want.master_hash).await?;
     }
     make_procedures(server).await

@@ -12,6 +12,7 @@ use crate::parameter_names::{
 };
 use crate::running::RunningMysql;
 use crate::standing::default_of;
+use crate::table_case::LOWER_CASE;
 use crate::writes::{LOCK_WAIT_TIMEOUT, WAIT};
 
 const DOING: &str = "set a parameter";
@@ -37,6 +38,9 @@ pub(crate) struct Outcome {
     set_at_start: BTreeSet<String>,
     /// The parameters that were dropped because this engine or version lacks them.
     unfitting: Vec<String>,
+    /// The `lower_case_table_names` that the data needs, and whether the group asks for another.
+    table_case: Option<&'static str>,
+    is_table_case_overruled: bool,
     without_effect: BTreeMap<String, String>,
     refused: BTreeMap<String, String>,
     /// Whether the server is read-only for clients because its storage is full.
@@ -44,13 +48,28 @@ pub(crate) struct Outcome {
 }
 
 impl Outcome {
-    pub(crate) fn at_start(config: &MysqlConfig, unfitting: Vec<String>) -> Outcome {
-        Outcome {
-            started_with: config.parameters.clone(),
+    /// Also returns the configuration with `table_case` in it.
+    pub(crate) fn at_start(
+        mut config: MysqlConfig,
+        unfitting: Vec<String>,
+        table_case: Option<&'static str>,
+    ) -> (MysqlConfig, Outcome) {
+        let mut outcome = Outcome {
             set_at_start: LEFT_TO_A_START.map(String::from).into(),
             unfitting,
+            table_case,
             is_full: config.reads_only,
             ..Outcome::default()
+        };
+        outcome.keep_table_case(&mut config.parameters);
+        outcome.started_with.clone_from(&config.parameters);
+        (config, outcome)
+    }
+
+    fn keep_table_case(&mut self, parameters: &mut BTreeMap<String, String>) {
+        if let Some(needed) = self.table_case {
+            let requested = parameters.insert(LOWER_CASE.to_owned(), needed.to_owned());
+            self.is_table_case_overruled = requested.is_some_and(|value| value != needed);
         }
     }
 }
@@ -67,7 +86,8 @@ impl RunningMysql {
         parameters: BTreeMap<String, String>,
     ) -> Result<(), EngineError> {
         let mut held = self.config.lock().await;
-        let (parameters, unfitting) = fitting((self.flavour(), self.version()), parameters);
+        let (mut parameters, unfitting) = fitting((self.flavour(), self.version()), parameters);
+        self.outcome.lock().await.keep_table_case(&mut parameters);
         let wanted = MysqlConfig {
             parameters,
             ..held.clone()
@@ -223,6 +243,10 @@ impl RunningMysql {
             .map(|name| (name.clone(), LACKING.to_owned()));
         refused.extend(outcome.refused.clone());
         without_effect.extend(unfitting.chain(outcome.without_effect.clone()));
+        if outcome.is_table_case_overruled {
+            let why = "the names of the existing tables need the other value";
+            without_effect.insert(LOWER_CASE.to_owned(), why.to_owned());
+        }
         SettingsTaken {
             pending_restart: outcome.set_at_start.iter().any(differs),
             refused,

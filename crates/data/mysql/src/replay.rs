@@ -21,6 +21,7 @@ use crate::install::MysqlVersion;
 use crate::relay::{BinlogLeg, Relay, Until};
 use crate::running::RunningMysql;
 use crate::server::MysqlServer;
+use crate::table_case::LOWER_CASE;
 
 pub(crate) const START_MAX: Duration = Duration::from_secs(3_600);
 pub(crate) const STOP_MAX: Duration = Duration::from_secs(600);
@@ -32,6 +33,23 @@ const RELAY_STEM: &str = "relay-restore";
 /// The first MySQL that can replay in parallel. Each binlog file resets the applier's logical clock, at which older versions stop
 /// with error 1755.
 const PARALLEL_SINCE: MysqlVersion = MysqlVersion(8, 4, 0);
+
+/// The parameters that decide what a logged statement does, and that the log does not carry. A replay needs its source's values.
+pub const REPLAY_PARAMETERS: [&str; 13] = [
+    "default_storage_engine",
+    "explicit_defaults_for_timestamp",
+    "innodb_compression_default",
+    "innodb_default_row_format",
+    "innodb_file_per_table",
+    "innodb_ft_max_token_size",
+    "innodb_ft_min_token_size",
+    LOWER_CASE,
+    "max_allowed_packet",
+    "ngram_token_size",
+    "old_mode",
+    "partial_revokes",
+    "restrict_fk_on_non_standard_key",
+];
 
 /// The SQL statements and status columns for the replication channel through which a restore replays the binlog.
 struct Channel {
@@ -117,8 +135,10 @@ impl MysqlServer {
             replicates: true,
             pair: Pair::Apart,
         };
-        let running = self.launch(config, admin_password).await?;
-        running.wait_ready(START_MAX).await?;
+        // Each logged statement has passed at its source, where a session may have turned this off.
+        let lenient = (String::from("innodb_strict_mode"), String::from("0"));
+        config.parameters.extend([lenient]);
+        let running = self.start(config, admin_password).await?;
         let data = self.paths().data();
         let has = transactions_of(&running).await?;
         let relay = blocking(move || Relay::write((&data, RELAY_STEM), &legs, has, until)).await;

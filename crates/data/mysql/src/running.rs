@@ -27,7 +27,7 @@ use crate::repair::repair_tables;
 use crate::scan_through::ScannedThrough;
 use crate::standby::{NO_SUCH_THREAD, waits};
 use crate::unrepeatable::DIFFERS;
-use crate::{ADMIN_USER, memory_tables};
+use crate::{ADMIN_USER, memory_tables, table_case};
 
 /// The minimum and maximum backoff between checks that a starting server accepts connections.
 const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
@@ -212,7 +212,11 @@ impl RunningMysql {
         let mut pause = POLL_PAUSE_MIN;
         loop {
             if let Some(kind) = self.process.exit() {
-                return Err(self.process.explain_end(&kind));
+                let error = self.process.explain_end(&kind);
+                if let Some(value) = table_case::named_by(&error) {
+                    table_case::record_table_case(&self.paths.data(), Some(value))?;
+                }
+                return Err(error);
             }
             let left = within.saturating_sub(since.elapsed());
             match tokio::time::timeout(left, self.admin.connect()).await {

@@ -17,7 +17,9 @@ use crate::own_accounts::AdminAccount;
 use crate::parameter_names::fitting;
 use crate::parameters::Outcome;
 use crate::paths::MysqlPaths;
+use crate::replay::START_MAX;
 use crate::running::RunningMysql;
+use crate::table_case::{self, LOWER_CASE};
 use crate::writes::UNLOGGED;
 use crate::{memory_tables, plugin};
 
@@ -112,6 +114,27 @@ impl MysqlServer {
         &self.host
     }
 
+    /// Starts a server on a copy that is made anew for each attempt, and waits until it answers.
+    ///
+    /// # Errors
+    /// As [`MysqlServer::launch`] and [`RunningMysql::wait_ready`].
+    pub async fn start(
+        &self,
+        config: MysqlConfig,
+        admin_password: &str,
+    ) -> Result<RunningMysql, EngineError> {
+        let attempt = async |config| {
+            let running = self.launch(config, admin_password).await?;
+            running.wait_ready(START_MAX).await?;
+            Ok(running)
+        };
+        match attempt(config.clone()).await {
+            // The first attempt has recorded the value that the data needs.
+            Err(error) if table_case::named_by(&error).is_some() => attempt(config).await,
+            started => started,
+        }
+    }
+
     /// Starts the server and returns while it may still recover. The configuration is written; processes and files of an earlier
     /// run are cleared away. The administrator logs in with `admin_password` until the server ends: letters and digits that
     /// nobody can guess.
@@ -141,11 +164,15 @@ impl MysqlServer {
             view.is_offline = true;
             parameters.insert(EVENT_SCHEDULER.to_owned(), String::from("OFF"));
         }
-        let config = MysqlConfig {
-            parameters,
-            ..config
-        };
-        let outcome = Outcome::at_start(&config, unfitting);
+        let table_case = table_case::needed(flavour, &paths.data(), parameters.get(LOWER_CASE))?;
+        let (config, outcome) = Outcome::at_start(
+            MysqlConfig {
+                parameters,
+                ..config
+            },
+            unfitting,
+            table_case,
+        );
         let answers = config.role.answers();
         paths.clear(account, flavour, answers).await?;
         let additions = Additions::provide(&self.host, paths, config.aurora.is_some()).await;

@@ -11,7 +11,7 @@ use crate::config::MysqlConfig;
 use crate::flavour::Flavour;
 use crate::password::PasswordHash;
 use crate::paths::MysqlPaths;
-use crate::replay::{START_MAX, STOP_MAX};
+use crate::replay::STOP_MAX;
 use crate::running::RunningMysql;
 use crate::server::MysqlServer;
 use crate::still::copy_tree;
@@ -79,8 +79,7 @@ impl MysqlUpgrade {
             .chown_tree(&self.later.paths().data())?;
         let census = self.census_of_copy(earlier, admin_password).await?;
         let config = self.config.clone();
-        let running = self.later.launch(config, admin_password).await?;
-        running.wait_ready(START_MAX).await?;
+        let running = self.later.start(config, admin_password).await?;
         if self.later.host().install.flavour == Flavour::Mariadb {
             let account = self.later.paths().root().join("upgrade.cnf");
             running.write_account(&account)?;
@@ -109,8 +108,7 @@ impl MysqlUpgrade {
             ..self.config.clone()
         };
         let server = self.later.with_install(earlier.install().clone());
-        let running = server.launch(config, admin_password).await?;
-        running.wait_ready(START_MAX).await?;
+        let running = server.start(config, admin_password).await?;
         let census = take_census(&running).await?;
         running.process().stop(STOP_MAX).await?;
         Ok(census)

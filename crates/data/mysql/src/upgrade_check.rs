@@ -17,6 +17,7 @@ use crate::running::RunningMysql;
 use crate::server::MysqlServer;
 use crate::sql::admin_password;
 use crate::still::copy_tree;
+use crate::table_case::LOWER_CASE;
 use crate::tools::install_in_place;
 use crate::unparsable::Program;
 
@@ -117,7 +118,7 @@ async fn install(
     copy_tree(&from, &to, |_| false).map_err(EngineError::io("copy the certificates"))?;
     account.chown_tree(&to)?;
     account.make_private_dir(&paths.data())?;
-    let lower_case = config.parameters.get("lower_case_table_names");
+    let lower_case = config.parameters.get(LOWER_CASE);
     install_in_place(server.host(), paths, lower_case.map(String::as_str)).await
 }
 

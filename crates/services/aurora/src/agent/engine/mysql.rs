@@ -4,17 +4,13 @@
 //! The binlog is on the volume, and a writer sends only durable events. So a replica of one writer can continue from the next
 //! writer's binlog.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use quorate_base::Boxed;
 use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
-use quorate_mysql::apply_rest;
-use quorate_mysql::note_disabled_events;
 use quorate_mysql::{
     AuroraFacts, Blockers, Bootstrap, Flavour, FollowState, MysqlConfig, MysqlHost, MysqlPaths,
     MysqlRole, MysqlServer, MysqlUpgrade, MysqlUpgradeTool, Pair, PasswordHash, REPLICATION_USER,
@@ -22,6 +18,7 @@ use quorate_mysql::{
     install_in_place, keep_applying, keep_configuration, keep_external_source, keep_logs, keep_up,
     server_id, stand_alone,
 };
+use quorate_mysql::{LOWER_CASE, apply_rest, note_disabled_events, record_table_case};
 use quorate_rds::agent::{StepError, listen_address};
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
@@ -38,12 +35,6 @@ use crate::agent::member::Member;
 
 /// The timeout for applying the relay log in a promotion. A promotion that needs longer continues in the next step.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
-/// The MySQL parameter that is fixed when the data is initialized. The server starts with no other value.
-const LOWER_CASE: &str = "lower_case_table_names";
-/// The default of `lower_case_table_names`: names are stored as written.
-const AS_WRITTEN: &str = "0";
-/// The file on the volume that records the `lower_case_table_names` with which the database was initialized.
-const MADE_WITH: &str = "quorate.lower-case";
 
 /// A running server and its replication state.
 pub(in crate::agent) struct ClusterMysql {
@@ -141,8 +132,7 @@ impl ClusterServer for ClusterMysql {
         _assignment: &Assignment,
         wanted: MemberParameters,
     ) -> Result<(), StepError> {
-        let settings = with_table_names(&self.running.paths().data(), wanted.settings)?;
-        Ok(self.running.set_parameters(settings).await?)
+        Ok(self.running.set_parameters(wanted.settings).await?)
     }
 
     async fn keep_lags(&self, member: &Member, assignment: &Assignment) -> Result<(), EngineError> {
@@ -200,7 +190,9 @@ impl ClusterServer for ClusterMysql {
     }
 
     async fn stand_alone(&self) -> Result<(), EngineError> {
-        stand_alone(&self.running).await
+        stand_alone(&self.running).await?;
+        // Its scheduled events are still those of a follower.
+        self.running.lead().await
     }
 
     async fn has_logged_unrepeatable(&self) -> Result<bool, EngineError> {
@@ -257,12 +249,7 @@ impl Member {
         let settings = assignment.parameters()?.settings;
         let lower_case = settings.get(LOWER_CASE).map(String::as_str);
         install_in_place(&host, &paths, lower_case).await?;
-        std::fs::write(
-            paths.data().join(MADE_WITH),
-            lower_case.unwrap_or(AS_WRITTEN),
-        )
-        .map_err(EngineError::io("record the case setting of table names"))?;
-        Ok(())
+        Ok(record_table_case(&paths.data(), lower_case)?)
     }
 
     async fn launch_mysql(
@@ -273,11 +260,10 @@ impl Member {
     ) -> Result<Arc<ClusterMysql>, StepError> {
         let folder = launch.slot.folder(self.paths.root());
         let paths = self.mysql_paths()?.inner(&folder, &host.account)?;
-        let parameters = with_table_names(&paths.data(), launch.parameters.settings)?;
         let config = MysqlConfig {
             listen: launch.listen,
             server_id: server_id(&launch.slot.name(&self.resource_id)),
-            parameters,
+            parameters: launch.parameters.settings,
             role: match launch.part {
                 Part::Writes | Part::Replicates(_) => {
                     self.writing(assignment, launch.part != Part::Writes)?
@@ -314,10 +300,7 @@ impl Member {
         let config = MysqlConfig {
             listen,
             server_id: server_id(&self.resource_id),
-            parameters: with_table_names(
-                &self.paths.data(),
-                assignment.later_parameters(&self.host, wanted)?.settings,
-            )?,
+            parameters: assignment.later_parameters(&self.host, wanted)?.settings,
             role: self.writing(assignment, false)?,
             reads_only: false,
             aurora: None,
@@ -353,26 +336,6 @@ impl Member {
     fn mysql_paths(&self) -> Result<MysqlPaths, EngineError> {
         MysqlPaths::new(self.paths.root(), &self.host.base.account)
     }
-}
-
-/// The server's parameters. Table name casing stays as the database was initialized, whatever the parameter group now says.
-fn with_table_names(
-    data: &Path,
-    mut parameters: BTreeMap<String, String>,
-) -> Result<BTreeMap<String, String>, EngineError> {
-    let made_with = match std::fs::read_to_string(data.join(MADE_WITH)) {
-        Ok(made_with) => made_with,
-        // Only MySQL's data records its `lower_case_table_names`. MariaDB needs no record, since it starts with either value.
-        Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(parameters),
-        Err(e) => return Err(EngineError::io("read the case setting of table names")(e)),
-    };
-    let requested = parameters
-        .get(LOWER_CASE)
-        .map_or(AS_WRITTEN, String::as_str);
-    if requested != made_with {
-        parameters.insert(LOWER_CASE.to_owned(), made_with);
-    }
-    Ok(parameters)
 }
 
 async fn make_accounts(assignment: &Assignment, server: &ClusterMysql) -> Result<(), StepError> {
@@ -438,19 +401,6 @@ fn lag_ms(state: &FollowState, behind_for: Option<Duration>) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn names_of_tables_stay_as_the_database_was_made() {
-        let folder = tempfile::tempdir().unwrap();
-        let requested = BTreeMap::from([(LOWER_CASE.to_owned(), String::from("1"))]);
-        let kept = |requested: &BTreeMap<_, _>| {
-            with_table_names(folder.path(), requested.clone()).unwrap()
-        };
-        assert_eq!(kept(&requested), requested);
-        std::fs::write(folder.path().join(MADE_WITH), AS_WRITTEN).unwrap();
-        assert_eq!(kept(&requested)[LOWER_CASE], "0");
-        assert_eq!(kept(&BTreeMap::new()), BTreeMap::new());
-    }
 
     #[test]
     fn a_lag_is_what_is_surely_not_exceeded() {

@@ -1,15 +1,19 @@
 //! Temporary MySQL or MariaDB servers for restores and upgrades, which clients cannot reach.
 
+use std::collections::BTreeMap;
+
 use quorate_engines::MemberPaths;
 use quorate_mysql::{
-    MysqlConfig, MysqlPaths, MysqlRole, MysqlServer, MysqlUpgrade, Pair, PasswordHash, server_id,
+    MysqlConfig, MysqlPaths, MysqlRole, MysqlServer, MysqlUpgrade, Pair, PasswordHash,
+    REPLAY_PARAMETERS, server_id,
 };
 
 use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::agent::starts::limits;
-use crate::model::{Instance, MajorUpgrade};
+use crate::effective::effective_parameters;
+use crate::model::{Instance, MajorUpgrade, ParameterGroup, RestoreLog, Snapshot};
 
 impl Member {
     pub(crate) fn aside_mysql(
@@ -38,6 +42,38 @@ impl Member {
         let paths = MysqlPaths::new(place.root(), &self.host.account)?;
         let server = MysqlServer::new(host, paths, limits(assignment.instance()));
         Ok((server.for_rehearsal(), config))
+    }
+
+    /// The source's values of the parameters that a replay of its log depends on, unless this instance's group sets them.
+    pub(super) fn parameters_of_log(
+        &self,
+        assignment: &Assignment,
+        log: &RestoreLog,
+    ) -> Result<BTreeMap<String, String>, StepError> {
+        let view = self.host.catalog.view();
+        let source = view.find(|it: &Instance| it.resource_id == log.of)?;
+        let (settings, failed) = match source.map(|it| it.record) {
+            Some(source) => (source.settings, source.parameters_applied.failed),
+            None => match view.find(|it: &Snapshot| it.instance_resource_id == log.of)? {
+                Some(snapshot) => (snapshot.record.settings, BTreeMap::new()),
+                None => return Ok(BTreeMap::new()),
+            },
+        };
+        let group = view.read::<ParameterGroup>(&settings.parameter_group)?;
+        let group = group.map(|it| it.record);
+        let mut parameters =
+            effective_parameters(&settings.engine_version, &settings.class, group.as_ref())
+                .map_err(|error| StepError::Configuration(error.to_string()))?;
+        let sets = |group: &Option<ParameterGroup>, name: &String| {
+            group.iter().any(|it| it.settings.contains_key(name))
+        };
+        parameters.retain(|name, _| {
+            REPLAY_PARAMETERS.contains(&name.as_str())
+                && sets(&group, name)
+                && !sets(&assignment.group, name)
+                && !failed.contains_key(name)
+        });
+        Ok(parameters)
     }
 
     /// A server of the upgrade's target version, on a copy that clients cannot reach.

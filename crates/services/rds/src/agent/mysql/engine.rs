@@ -28,7 +28,7 @@ use crate::agent::log_check::{LogEnd, read_log};
 use crate::agent::member::{Engine, Member};
 use crate::agent::mysql::snapshot::MysqlSource;
 use crate::agent::snapshot::SnapshotError;
-use crate::agent::starts::{START_TIMEOUT, Start};
+use crate::agent::starts::Start;
 use crate::agent::taking::{Source, Wanted};
 use crate::decide::member::{MemberFacts, UpstreamFacts};
 use crate::model::{LogOffset, MajorUpgrade, RestoreLog, Snapshot};
@@ -273,7 +273,10 @@ impl InstanceEngine for Mysql {
             .lay_log(assignment, place, log, Layout::Binlog(&folder))
             .await?
             .legs;
-        let (server, config) = member.aside_mysql(assignment, place)?;
+        let (server, mut config) = member.aside_mysql(assignment, place)?;
+        config
+            .parameters
+            .extend(member.parameters_of_log(assignment, log)?);
         let password = admin_password();
         Ok(match sums {
             Some(sums) => {
@@ -304,8 +307,7 @@ impl InstanceEngine for Mysql {
     ) -> Result<Comparison, StepError> {
         member.prepare_place(place)?;
         let (server, config) = member.aside_mysql(assignment, place)?;
-        let running = server.launch(config, &admin_password()).await?;
-        running.wait_ready(START_TIMEOUT).await?;
+        let running = server.start(config, &admin_password()).await?;
         let comparison = running.compare(sums).await?;
         check_data(&running).await?;
         running.process().kill().await;

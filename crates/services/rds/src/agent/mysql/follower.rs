@@ -387,6 +387,8 @@ impl Member {
         facts: &MemberFacts,
         server: &RunningMysql,
     ) -> Result<(), StepError> {
+        // The last transactions of the source may have locked the administrator out.
+        keep_own_accounts(server, None).await?;
         let was_standby =
             MemberMarker::read(&self.paths)?.is_some_and(|m| m.role == MemberRole::Standby);
         // A paused replica goes on from where it is: its relay log may have the mistake that the pause was to keep out.

@@ -52,7 +52,7 @@ impl Member {
             .host
             .mysql(&assignment.instance().settings.engine_version)?;
         let settings = assignment.wanted()?.settings;
-        let lower_case = settings.get("lower_case_table_names").map(String::as_str);
+        let lower_case = settings.get(quorate_mysql::LOWER_CASE).map(String::as_str);
         Ok(install_in_place(&host, &paths, lower_case).await?)
     }
 
