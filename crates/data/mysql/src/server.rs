@@ -189,18 +189,7 @@ impl MysqlServer {
             let identity = format!("[auto]\nserver-uuid={}\n", uuid(config.server_id));
             account.write_private(&paths.data().join("auto.cnf"), &identity)?;
         }
-        let mut defaults = OsString::from("--defaults-file=");
-        defaults.push(paths.config());
-        let mut command: Vec<OsString> = Vec::new();
-        if let Some(module) = &additions.in_step {
-            let mut preload = OsString::from("LD_PRELOAD=");
-            preload.push(module);
-            let mut totals = OsString::from("QUORATE_IO_TOTALS=");
-            totals.push(paths.io_totals());
-            command.extend(["/usr/bin/env".into(), preload, totals]);
-        }
-        command.extend([self.host.install.server.clone().into(), defaults]);
-        command.extend(self.host.install.options());
+        let mut command = self.command(&additions);
         if lacks_rows {
             command.extend(memory_tables::options(flavour));
         }
@@ -228,6 +217,22 @@ impl MysqlServer {
             lacks_rows,
             (admin, admin_password),
         ))
+    }
+
+    fn command(&self, additions: &Additions) -> Vec<OsString> {
+        let mut defaults = OsString::from("--defaults-file=");
+        defaults.push(self.paths.config());
+        let mut command: Vec<OsString> = Vec::new();
+        if let Some(module) = &additions.in_step {
+            let mut preload = OsString::from("LD_PRELOAD=");
+            preload.push(module);
+            let mut totals = OsString::from("QUORATE_IO_TOTALS=");
+            totals.push(self.paths.io_totals());
+            command.extend(["/usr/bin/env".into(), preload, totals]);
+        }
+        command.extend([self.host.install.server.clone().into(), defaults]);
+        command.extend(self.host.install.options());
+        command
     }
 }
 

@@ -37,9 +37,12 @@ impl<G> Welcome<G> {
 /// The last login of a group of waiting clients: when it began, and its outcome.
 type LastLogin<G> = tokio::sync::Mutex<Option<(Instant, Result<Arc<Welcome<G>>>)>>;
 
+/// Each group's last login, for as long as a client waits for it.
+type LoginQueues<G> = HashMap<(Role, Login), Weak<LastLogin<G>>>;
+
 /// The logins in progress. Clients with the same login that arrive during one share the next.
 pub(crate) struct Logins<G> {
-    queues: Mutex<HashMap<(Role, Login), Weak<LastLogin<G>>>>,
+    queues: Mutex<LoginQueues<G>>,
     permits: tokio::sync::Semaphore,
 }
 

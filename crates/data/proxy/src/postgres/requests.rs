@@ -48,20 +48,8 @@ impl Attached<'_> {
             }
             b'B' => {
                 let portal = fields.string()?;
-                if let Some(mut statement) = self.prepared(fields.string()?, output)? {
-                    let mut definition = Fields(&statement.definition);
-                    if statement.effects.is_lastval
-                        && let Some(sql) =
-                            self.with_carried_lastval(&statement.effects, definition.string()?)
-                    {
-                        let definition = [&sql[..], b"\0", definition.0].concat();
-                        statement = Arc::new(Statement::new(
-                            b"lastval",
-                            &definition,
-                            &self.session.settings,
-                        )?);
-                        self.parse(statement.clone(), None, output);
-                    }
+                if let Some(statement) = self.prepared(fields.string()?, output)? {
+                    let statement = self.statement_to_bind(statement, output)?;
                     self.note(&statement.effects, output);
                     put(
                         output,
@@ -106,6 +94,28 @@ impl Attached<'_> {
         }
         output.extend_from_slice(message.whole);
         Ok(())
+    }
+
+    /// The statement itself, or the one that is parsed in its place to carry `lastval()`.
+    fn statement_to_bind(
+        &mut self,
+        statement: Arc<Statement>,
+        output: &mut BytesMut,
+    ) -> Result<Arc<Statement>> {
+        let mut definition = Fields(&statement.definition);
+        if statement.effects.is_lastval
+            && let Some(sql) = self.with_carried_lastval(&statement.effects, definition.string()?)
+        {
+            let definition = [&sql[..], b"\0", definition.0].concat();
+            let carrying = Arc::new(Statement::new(
+                b"lastval",
+                &definition,
+                &self.session.settings,
+            )?);
+            self.parse(carrying.clone(), None, output);
+            return Ok(carrying);
+        }
+        Ok(statement)
     }
 
     /// Answers `SELECT lastval()` with the value of an earlier connection, if this one cannot have its own.

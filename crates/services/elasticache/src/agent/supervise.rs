@@ -60,15 +60,7 @@ impl Member {
                 Reconciled::Formed => {}
             }
         } else {
-            let info = self.engine.as_ref().and_then(|e| e.info.as_ref());
-            let replica = info.and_then(|info| info.replica.as_ref());
-            // Also use the Sentinel's view of whether the primary is down. In a network partition, a replica reports its link as up
-            // for a minute, which would delay the promotion of another replica.
-            let down = self.host.primary_down(&cache.id);
-            let lost = replica.is_some_and(|replica| {
-                !replica.copying && (!replica.linked || (down.is_some() && down == replica.primary))
-            });
-            self.lost_since = lost.then(|| self.lost_since.unwrap_or_else(Instant::now));
+            self.note_lost_primary(cache);
             self.announce_priority().await?;
             self.hand_over(cache, shard).await?;
         }
@@ -108,6 +100,18 @@ impl Member {
         } else {
             Progress::Steady
         })
+    }
+
+    fn note_lost_primary(&mut self, cache: &Stored<Cache>) {
+        let info = self.engine.as_ref().and_then(|e| e.info.as_ref());
+        let replica = info.and_then(|info| info.replica.as_ref());
+        // Also use the Sentinel's view of whether the primary is down. In a network partition, a replica reports its link as up
+        // for a minute, which would delay the promotion of another replica.
+        let down = self.host.primary_down(&cache.id);
+        let lost = replica.is_some_and(|replica| {
+            !replica.copying && (!replica.linked || (down.is_some() && down == replica.primary))
+        });
+        self.lost_since = lost.then(|| self.lost_since.unwrap_or_else(Instant::now));
     }
 
     /// Sets the server's `replica-priority`, which tells the Sentinels whether they may promote it.
