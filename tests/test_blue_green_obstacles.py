@@ -141,7 +141,10 @@ def test_row_security_late_refreshes_and_a_rotated_password_arrive_on_the_green_
     shop.ask("create policy own on secrets using (current_user = session_user and n > 0)")
     shop.ask("create materialized view total as select count(*) as n from ledger; create unique index on total (n)")
     shop.ask("create materialized view emptied as select 1")
+    shop.ask("create table lists (n int primary key, words text[], part xml)")
+    shop.ask("alter database shop set array_nulls = off; alter database shop set xmloption = document")
     deployment = Deployment(source).provisioned()
+    shop.ask("insert into lists values (1, array['a', null], xmlparse(content 'text'))")
     shop.ask("insert into secrets values (1)")
     shop.ask("refresh materialized view emptied with no data")
 
@@ -165,6 +168,7 @@ def test_row_security_late_refreshes_and_a_rotated_password_arrive_on_the_green_
 @pytest.mark.parametrize(("program", "series"), [("mariadb", None), ("mysql", "8.4")])
 def test_large_rows_and_statements_that_mean_their_user_arrive_on_the_green_side(make_region, program, series):
     source = create_source(make_region, program, series=series)
+    guarded = source.target(sql_safe_updates="1", sql_select_limit="1")
     shop = source.database
     limit = shop.one("select @@max_allowed_packet")
     shop.ask("create table files (n int primary key, name text, content longblob)")
@@ -173,7 +177,7 @@ def test_large_rows_and_statements_that_mean_their_user_arrive_on_the_green_side
     shop.ask("create table tickets (n int auto_increment primary key)")
     for statement in ("create user analyst", "create user intern", "create role earlier"):
         shop.ask(statement)
-    deployment = Deployment(source).provisioned()
+    deployment = Deployment(source, **guarded).provisioned()
     for statement in (
         "update files set name = 'b'",
         "alter event tick enable",

@@ -32,11 +32,20 @@ pub(crate) fn quiet_session(flavour: Flavour) -> &'static str {
 
 /// A statement that keeps the parameter group's values from changing what a session's statements do.
 pub(crate) fn plain_session(flavour: Flavour) -> String {
+    let privileged = match flavour {
+        Flavour::Mariadb => "",
+        Flavour::Mysql => ", sql_require_primary_key = 0",
+    };
+    unlimited_session(flavour) + privileged
+}
+
+/// The part of [`plain_session`] that needs no privilege.
+pub(crate) fn unlimited_session(flavour: Flavour) -> String {
     let own = match flavour {
         Flavour::Mariadb => {
             "max_statement_time = 0, idle_transaction_timeout = 0, max_session_mem_used = 9223372036854775807"
         }
-        Flavour::Mysql => "max_execution_time = 0, sql_require_primary_key = 0",
+        Flavour::Mysql => "max_execution_time = 0",
     };
     format!(
         "SET NAMES utf8mb4 COLLATE utf8mb4_general_ci, autocommit = 1, completion_type = 0, sql_safe_updates = 0, \

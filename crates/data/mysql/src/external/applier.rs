@@ -16,6 +16,7 @@ use super::row_ends::RowEnds;
 use super::source::SourceLog;
 use super::translate::{Step, Translator};
 use crate::accounts::master_privileges;
+use crate::admin::unlimited_session;
 use crate::error::mysql_error;
 use crate::flavour::Flavour;
 use crate::follow::client_tls;
@@ -158,6 +159,7 @@ async fn make_account(server: &RunningMysql, is_green: bool) -> Result<OptsBuild
         .socket(Some(server.paths().socket().to_string_lossy()))
         .user(Some(APPLIER_USER))
         .pass(Some(password))
+        .setup(vec![unlimited_session(server.flavour())])
         .client_found_rows(true))
 }
 

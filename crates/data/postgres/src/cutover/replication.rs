@@ -106,13 +106,13 @@ pub(super) async fn subscribe(
             let slot = slot_name(&session).await?;
             let fork = literal(&wanted.fork.0);
             let (options, demotion) = demotion(&session, &own).await?;
-            let held_back = triggers::hold_back();
+            let (held_back, plain_input) = (triggers::hold_back(), plain_input(&own));
             session.run(&format!(
                 "SET statement_timeout = 0;
                 CREATE SUBSCRIPTION {NAME} CONNECTION {conninfo} PUBLICATION {NAME}
                     WITH (create_slot = false, slot_name = '{slot}', copy_data = false, enabled = false, streaming = off{options});
                 SELECT pg_replication_origin_advance('pg_' || s.oid, {fork}) FROM {own};
-                DROP PUBLICATION {NAME}; {held_back} {demotion}"
+                DROP PUBLICATION {NAME}; {held_back} {demotion}; {plain_input}"
             )).await?;
         }
         if !session.texts(&format!("SELECT '' FROM {own} AND (subconninfo <> {conninfo} OR subsynccommit <> '{commits}' OR NOT subenabled)")).await?.is_empty() {
@@ -121,6 +121,16 @@ pub(super) async fn subscribe(
     }
     let stopped = lagging(server, "0/1").await?;
     Ok((!stopped.is_empty()).then(|| format!("No changes are applied to {}. The green side's log says why: it may have been written to, or have fewer max_logical_replication_workers than databases, or an index or a constraint may call a function that needs a search_path.", stopped.join(", "))))
+}
+
+/// SQL that keeps a database's own settings from changing how the subscription's worker reads values. [`unlink`] undoes it.
+fn plain_input(subscription: &str) -> String {
+    format!(
+        "DO $do$ BEGIN
+            EXECUTE format('ALTER ROLE %1$s IN DATABASE %2$I SET array_nulls = on; ALTER ROLE %1$s IN DATABASE %2$I SET xmloption = content',
+                (SELECT subowner::regrole FROM {subscription}), current_database());
+        END $do$"
+    )
 }
 
 /// A subscription's further options, and the SQL that makes an ordinary role its owner, with the privileges of the tables' owners.
@@ -182,10 +192,14 @@ pub(super) async fn unlink(server: &RunningPostgres) -> Result<(), EngineError> 
             .is_empty()
         {
             let released = triggers::release(&own);
+            let reset = format!(
+                "ALTER ROLE CURRENT_USER IN DATABASE {} RESET ALL;",
+                identifier(&database)
+            );
             session
                 .run(&format!("ALTER SUBSCRIPTION {NAME} DISABLE"))
                 .await?;
-            session.run(&format!("{released} ALTER SUBSCRIPTION {NAME} SET (slot_name = NONE); DROP SUBSCRIPTION {NAME}")).await?;
+            session.run(&format!("{released} {reset} ALTER SUBSCRIPTION {NAME} SET (slot_name = NONE); DROP SUBSCRIPTION {NAME}")).await?;
         }
         session
             .run(&format!("DROP PUBLICATION IF EXISTS {NAME}"))
