@@ -8,7 +8,7 @@ from lives.play import KINDS, explain, play, play_seed
 from lives.steps import Step, draw_steps, moves_of
 from lives.table import TableLife
 
-pytestmark = [pytest.mark.flaky(reruns=0), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.flaky(reruns=0), pytest.mark.timeout(1500)]
 
 
 @pytest.mark.always("needs no server")

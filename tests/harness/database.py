@@ -53,7 +53,7 @@ class Database:
         """Until a query gives one value, whatever becomes of connections meanwhile."""
 
         def seen():
-            return [self.one(query)] == [expected]
+            return [row[0] for row in self.ask(query)[:1]] == [expected]
 
         return until(seen, within, f"{query} gives {expected!r}", quiet=self.ERRORS)
 
