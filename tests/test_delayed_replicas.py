@@ -121,6 +121,21 @@ def test_a_dropped_table_outlasts_restarts_a_failover_and_the_promotion_of_a_pau
     rds.ask_delete("late")
 
 
+@pytest.mark.parametrize("source", [("postgres", None)], ids=["postgres"], indirect=True)
+def test_a_snapshot_of_a_replica_that_has_just_been_made_is_restored(source):
+    """The replica's own base backup ends a segment, and the snapshot then has no record after its consistent point."""
+    source.rds.create("idle")
+    idle = source.connect("idle")
+    idle.ask("create table kept as select 1 as n")
+    source.rds.replica("idler", "idle")
+    # A restart moves the consistent point to the end of the replayed log.
+    reboot(source, "idler")
+    source.connect("idler").ask("select pg_wal_replay_pause()")
+    assert restored_snapshot(source, "idler").one("select n from kept") == 1
+    for name in ("idler-copy", "idler", "idle"):
+        source.rds.ask_delete(name)
+
+
 def test_a_replicas_delay_is_changed_while_it_runs(source):
     def set_delay(seconds):
         if source.is_postgres:

@@ -74,9 +74,14 @@ impl PostgresServer {
         config: PostgresConfig,
         control: &ControlData,
     ) -> Result<(), EngineError> {
-        let survey = self.read_log(control, |wal, backup| wal.survey(backup, None));
-        let target = ("recovery_target", String::from("immediate"));
-        self.recover(config, &survey.await?, Some(target)).await
+        let read = self.read_log(control, |wal, backup| {
+            let is_all_needed = wal.ends_at(backup.consistent_at, 0)?;
+            Ok((wal.survey(backup, None)?, is_all_needed))
+        });
+        let (survey, is_all_needed) = read.await?;
+        // The server notices this target only at the next record, and fails if there is none.
+        let target = (!is_all_needed).then(|| ("recovery_target", String::from("immediate")));
+        self.recover(config, &survey, target).await
     }
 
     /// As [`PostgresServer::replay`], up to the snapshot at which checksums were taken. They are marked as uncertain if the log
