@@ -240,8 +240,14 @@ impl Cell {
                 last_log_id: None,
             });
         }
+        let candidate_last = rpc.last_log_id;
         match self.raft.vote(rpc).await {
-            Ok(answer) => Answer::Vote(answer),
+            Ok(answer) => {
+                if candidate > answer.vote.leader_id && answer.last_log_id > candidate_last {
+                    self.check_on_leader();
+                }
+                Answer::Vote(answer)
+            }
             Err(e) => Answer::Refused(e.to_string()),
         }
     }

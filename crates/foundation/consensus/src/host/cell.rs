@@ -18,7 +18,6 @@ use crate::host::config::Origin;
 use crate::host::hosted_group::Progress;
 use crate::host::log::GroupLog;
 use crate::host::machine::DurableMachine;
-use crate::host::messages::{Answer, Ask};
 use crate::host::poison::Poison;
 use crate::host::poll::LeaderWatch;
 use crate::host::post::Hub;
@@ -267,22 +266,6 @@ impl Cell {
         if self.kept.load(Ordering::Acquire) == 0 && self.pace.take() {
             // This fails only if the replica has stopped.
             let _ = self.raft.trigger().snapshot().await;
-        }
-    }
-
-    /// Asks the Raft group's other voters in turn to start an election, until one agrees.
-    pub(crate) async fn leave_to_others(&self) {
-        /// The timeout for asking one voter to start an election.
-        const WAIT: Duration = Duration::from_millis(300);
-        for (id, voter) in self.nodes() {
-            if id == self.own() {
-                continue;
-            }
-            let post = self.hub.post(&voter);
-            let reported = post.ask(self.id, Ask::Campaign);
-            if let Ok(Ok(Answer::Done)) = tokio::time::timeout(WAIT, reported).await {
-                return;
-            }
         }
     }
 

@@ -385,11 +385,7 @@ impl Host {
     /// heartbeats would prevent an election.
     pub async fn stop_group(&self, id: GroupId) {
         if let Some(cell) = self.registry.remove(id) {
-            let led = cell.leading().is_ok();
-            cell.stop().await;
-            if led {
-                cell.leave_to_others().await;
-            }
+            cell.stop_and_hand_over().await;
         }
         self.incoming.forget(id);
     }

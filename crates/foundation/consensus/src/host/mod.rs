@@ -43,6 +43,7 @@ mod receive_snapshot;
 mod registry;
 mod send_snapshot;
 mod snapshot_file;
+mod succession;
 mod transport;
 mod types;
 mod upkeep;

@@ -58,6 +58,8 @@ pub(crate) struct LeaderWatch {
     /// The Raft vote that was on disk at startup, kept while the leader that it names is not yet known to be alive. It is cleared
     /// once any leader is heard from, or once that leader's host sends this host a snapshot.
     remembered: Option<Vote>,
+    /// The leader whose replica was found to have stopped on a running host, and when.
+    stopped: Option<(LeaderId, BootTime)>,
     sent_at: BootTime,
     /// Whether another voter was found to have a longer log since this replica last campaigned.
     outranked: bool,
@@ -85,6 +87,7 @@ impl LeaderWatch {
             since: BootTime::now(),
             followed: None,
             remembered: Some(stored_vote),
+            stopped: None,
             sent_at: BootTime::default(),
             outranked: false,
             patience: Patience {
@@ -103,6 +106,7 @@ impl LeaderWatch {
     pub(crate) fn note_followed(&mut self, leader: LeaderId, incarnation: u64) {
         self.followed = Some((leader, incarnation));
         self.remembered = None;
+        self.stopped = None;
         if self.outranked {
             // This replica had delayed its elections, because another voter's log is longer. Return to the normal election timeout,
             // since the leader will bring this log up to date.
@@ -115,6 +119,11 @@ impl LeaderWatch {
     pub(crate) fn note_refilling(&mut self, from: VoterId) {
         self.remembered
             .take_if(|vote| vote.leader_id.node_id == from);
+    }
+
+    /// Records that the host of `leader` no longer runs its replica.
+    pub(crate) fn note_stopped(&mut self, leader: LeaderId, now: BootTime) {
+        self.stopped = Some((leader, now));
     }
 
     /// Records that a voter with a longer log refused its vote. This replica then delays its next campaign, or its rising terms
@@ -192,12 +201,14 @@ impl LeaderWatch {
                     .filter(|(followed, _)| *followed == self.vote.leader_id)
                     .map(|(_, incarnation)| incarnation);
                 let restarted = incarnation.is_some() && heard.incarnation != incarnation;
+                let stopped = self.stopped.filter(|(id, _)| *id == self.vote.leader_id);
                 Seen::Leader {
                     leader,
                     heard: heard.at.max(since),
                     gone: heard
                         .ended
                         .or(restarted.then_some(heard.started))
+                        .or(stopped.map(|(_, at)| at))
                         .map(|gone| gone.max(since)),
                 }
             }

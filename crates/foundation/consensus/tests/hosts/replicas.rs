@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use quorate_consensus::{GroupId, HostConfig};
+use quorate_consensus::{GroupId, Host, HostConfig};
 
 use crate::world::{CALL, Map, Trio, World, eventually, is_not_leader, until};
 
@@ -315,6 +315,36 @@ async fn a_leader_that_is_stopped_leaves_the_group_to_others() {
     trio.start_replica(&world, 0, None).await;
     trio.until_applied(0, "k", "2").await;
     world.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stopped_leader_is_succeeded_although_a_voter_lags_and_its_request_is_lost() {
+    // Long enough that the cut below starts no election by itself.
+    let config = HostConfig {
+        silence_ms_min: 5_000,
+        silence_ms_max: 5_300,
+        ..HostConfig::default()
+    };
+    for lagging in [1, 2] {
+        let world = World::start(3, config.clone()).await;
+        let mut trio = Trio::start(&world, 1, 0).await;
+        let stop = |host: Arc<Host>| async move { host.stop_group(GroupId(1)).await };
+        assert_eq!(trio.write("k=1").await, 0);
+        for at in 0..3 {
+            trio.until_applied(at, "k", "1").await;
+        }
+        trio.groups[lagging] = None;
+        world.on(lagging, stop).await;
+        assert_eq!(trio.write("k=2").await, 0);
+        world.isolate(0);
+        trio.groups[0] = None;
+        world.on(0, stop).await;
+        trio.start_replica(&world, lagging, None).await;
+        world.heal();
+        trio.write("other=1").await;
+        trio.until_applied(lagging, "k", "2").await;
+        world.stop().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
