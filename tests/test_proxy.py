@@ -24,13 +24,19 @@ pytestmark = [pytest.mark.rotates("runs on four engines"), pytest.mark.takes_tur
 
 SERIES = ("postgres-15", "postgres-18", "mariadb-10.11", "mysql-8.4")
 SEED = int(os.environ.get("QUORATE_SEED", "1"))
+SEEDS = range(SEED, SEED + int(os.environ.get("QUORATE_SEEDS", "1")))
 STEPS = int(os.environ.get("QUORATE_STEPS", "600"))
 
 
 @pytest.fixture(scope="module", params=[engine for engine in ENGINES if str(engine) in SERIES], ids=str)
 def site(request, make_region):
     site = open_site(make_region, request.param, scaling_minute_s=1)
-    site.rds.ask_create("shop", Engine=site.engine.name, EngineVersion=site.version)
+    engine = {"Engine": site.engine.name, "EngineVersion": site.version}
+    (offered,) = site.rds.api.describe_db_engine_versions(**engine)["DBEngineVersions"]
+    group = {"DBParameterGroupName": "shop"}
+    family = offered["DBParameterGroupFamily"]
+    site.rds.api.create_db_parameter_group(**group, DBParameterGroupFamily=family, Description="for tests")
+    site.rds.ask_create("shop", **engine, **group)
     site.shop = site.database("shop")
     site.shop.ask("create role guest")
     site.shop.ask(f"grant guest to {MASTER}")
@@ -139,10 +145,12 @@ def test_a_rotated_password_is_taken_up(proxy):
 
 @pytest.mark.always("README: no client sees another's state", only="mariadb-10.11")
 def test_generated_sessions_behave_as_on_direct_connections(make):
-    sessions = Sessions(make(CONNECTIONS), SEED)
-    sessions.run(STEPS)
-    sessions.add_routines()
-    sessions.run(STEPS)
+    proxy = make(CONNECTIONS)
+    for seed in SEEDS:
+        sessions = Sessions(proxy, seed)
+        sessions.run(STEPS)
+        sessions.add_routines()
+        sessions.run(STEPS)
 
 
 def test_state_from_behind_a_view_reaches_no_other_client(proxy):
@@ -200,6 +208,32 @@ def test_a_login_counts_only_if_the_server_would_take_it_now(proxy):
         proxy.direct.ask(proxy.pick("alter role leaver set work_mem = '9MB'", "grant select on *.* to leaver"))
         read = proxy.pick("show work_mem", "select count(*) > 0 from mysql.user")
         assert proxy.database.one(read, **user) == proxy.pick("9MB", 1)
+
+
+def test_a_connected_client_keeps_the_defaults_of_its_login(site, proxy):
+    read = proxy.pick("select current_setting('timezone'), current_user", "select @@time_zone, @@sql_mode")
+    with proxy.database.connect() as early:
+        before = rows(early, read)
+        with changed_defaults(site), proxy.database.connect() as late:
+            assert rows(late, read) == [tuple(proxy.direct.ask(read)[0])] != before
+            assert [rows(early, read), rows(late, read) == before, rows(early, read)] == [before, False, before]
+
+
+@contextlib.contextmanager
+def changed_defaults(site):
+    """New sessions begin with other settings."""
+    if site.is_postgres:
+        site.shop.ask("alter role current_user set timezone = 'Asia/Tokyo'; alter role current_user set role = guest")
+        yield
+        site.shop.ask("set role none; alter role current_user reset all")
+        return
+    before, group = site.shop.one("select @@time_zone"), {"DBParameterGroupName": "shop"}
+    parameter = {"ParameterName": "time_zone", "ApplyMethod": "immediate"}
+    site.rds.api.modify_db_parameter_group(**group, Parameters=[parameter | {"ParameterValue": "+09:00"}])
+    site.shop.wait("select @@time_zone", "+09:00")
+    yield
+    site.rds.api.reset_db_parameter_group(**group, Parameters=[parameter])
+    site.shop.wait("select @@time_zone", before)
 
 
 def test_a_user_whose_connections_are_all_in_the_pool_can_log_in(proxy):

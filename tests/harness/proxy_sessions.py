@@ -27,6 +27,8 @@ class Dialect:
     calls: list
     # Each reads state that stored code has left.
     traces: list
+    # Each changes the defaults of new sessions in `{database}`.
+    defaults: tuple = ()
 
 
 POSTGRES = Dialect(
@@ -79,6 +81,11 @@ POSTGRES = Dialect(
         "select pg_catalog.\"set_config\"('app.tenant', 'quoted {me}', false)",
         "select set_config('app.' || 'tenant', 'computed {me}', false)",
         "select count(*) from items",
+        "select current_setting('app.tenant')",
+        "set local app.brief = '{me}'",
+        "select set_config('app.only_{n}', '{me}', true)",
+        "reset app.only_{n}",
+        "select array(select current_setting('app.' || n, true) from unnest('{{brief,only_1,only_2,only_3}}'::text[]) n)",
         "savepoint s",
         "rollback to s",
         "selec",
@@ -94,7 +101,7 @@ POSTGRES = Dialect(
         "select c from pg_listening_channels() c where c like 'own%'",
         *6
         * [
-            "select current_user, nullif(current_setting('app.tenant', true), ''), array(select current_setting(n) "
+            "select current_user, current_setting('app.tenant', true), array(select current_setting(n) "
             "from unnest(array['timezone', 'work_mem', 'search_path', 'application_name', 'transaction_isolation']) n)"
         ],
     ],
@@ -110,12 +117,19 @@ POSTGRES = Dialect(
     traces=[
         "select public.tenant('routine {me}') | select current_setting('app.tenant')",
         "select public.elsewhere() | show work_mem",
-        "select nullif(current_setting('litter.owner', true), '')",
+        "select current_setting('litter.owner', true)",
         "select objid from pg_locks where classid = 7 and pid = pg_backend_pid()",
         "select substr(relname, 8) from pg_class where relnamespace = pg_my_temp_schema() and relname like 'litter%'",
         "select substr(c, 8) from pg_listening_channels() c where c like 'litter%'",
         "select substr(name, 8) from pg_prepared_statements where name like 'litter%'",
     ],
+    defaults=(
+        "alter role current_user in database {database} set work_mem = '1{n}MB'",
+        "alter role current_user in database {database} set timezone = 'Etc/GMT+{n}'",
+        "alter role current_user in database {database} reset all",
+        "alter database {database} set search_path = other, public",
+        "alter database {database} reset all",
+    ),
 )
 
 MYSQL = Dialect(
@@ -238,12 +252,23 @@ class Sessions:
         self._define(self.dialect.routines)
         self.has_routines = True
 
+    def change_account(self):
+        """Changes what a new session begins with. Those that run must not notice."""
+        if not self.dialect.defaults:
+            return
+        sql = self.random.choice(self.dialect.defaults).format(n=self.random.randint(1, 3), database="{}")
+        self.history.append(sql)
+        for name in self.names:
+            self.proxy.direct.ask(sql.format(name))
+
     def run(self, steps):
         sessions = [self._open() for _ in range(CLIENTS)]
         bystanders = [self.proxy.database.connect(**{self.key: self.names[0]}) for _ in range(CONNECTIONS + 1)]
         self.bystanders = itertools.cycle(bystanders)
         for _ in range(steps):
             self.random.shuffle(sessions)
+            if self.random.random() < 0.01:
+                self.change_account()
             if self.random.random() < 0.04:
                 sessions.pop().close()
                 sessions.append(self._open())
@@ -264,7 +289,7 @@ class Sessions:
             more = self.proxy.pick({"prepare": is_prepared}, {})
             pooled, direct = (self._outcome(end, sql, more) for end in (session.pooled, session.direct))
             self.history.append(f"{session.number}: {sql[:90]} {more} -> {pooled}")
-            assert pooled == direct, self._story()
+            assert pooled == direct, f"{self._story(session)}\nThe direct connection gave {direct}"
             if may_hold:
                 assert self._outcome(next(self.bystanders), "select 1", {}) == [(1,)], self._story()
 
@@ -275,5 +300,7 @@ class Sessions:
             assert not connection.closed, self._story()
             return code_of(error)
 
-    def _story(self):
-        return "\n".join([f"QUORATE_SEED={self.seed}", *self.history[-30:]])
+    def _story(self, session=None):
+        """The last statements of one session and the changes of its account, or those of all."""
+        own = [line for line in self.history if not session or line.startswith((f"{session.number}:", "alter"))]
+        return "\n".join([f"QUORATE_SEED={self.seed}", *own[-30:]])

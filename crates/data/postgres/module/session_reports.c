@@ -9,15 +9,23 @@
  * - a count of the transactions that may have used a sequence;
  * - lastval() after the last of them: `-` if the session has none, and `?` if it could not be read.
  *
- * `quorate.custom_settings` names the session's settings that pg_settings leaves out.
+ * Three lists name settings that pg_settings leaves out, or does not tell apart:
+ * - `quorate.custom_settings`: those that no module defines, and that the session has set;
+ * - `quorate.unset_settings`: those that no module defines, and that have no value any more. They read as '' where a new session
+ *   has NULL or an error, and no SQL removes them. Setting this list removes those that are not in it;
+ * - `quorate.login_settings`: those that came from the role or the database, and that the user may change.
  *
  * `quorate.account_digest` covers what the server would read at a new login of the session's user. It begins with `!` if only a
  * real login can tell the outcome.
  */
+#include <limits.h>
 #include <setjmp.h>
 
 /* guc.h */
 #define PGC_BACKEND 4
+#define PGC_S_DEFAULT 0
+#define PGC_S_GLOBAL 5
+#define PGC_S_DATABASE_USER 8
 #define PGC_S_OVERRIDE 10
 #define GUC_NO_SHOW_ALL 0x4
 #define GUC_REPORT (PG_MAJOR >= 16 ? 0x40 : 0x10)
@@ -26,7 +34,7 @@
 /* guc_tables.h: the start of config_generic. */
 typedef struct
 {
-	const char *name;
+	char *name;
 	int context;
 	int group;
 	const char *descriptions[2];
@@ -56,8 +64,9 @@ extern int GetNumConfigOptions(void);
 #define FIRST_ADVISORY_LOCK 2880
 #define LAST_ADVISORY_LOCK 2889
 extern Oid MyDatabaseId;
-extern char func_volatile(Oid function);
 extern char *get_func_name(Oid function);
+extern Oid get_func_namespace(Oid function);
+extern char *get_namespace_name(Oid schema);
 extern Datum OidFunctionCall0Coll(Oid function, Oid collation);
 
 /* What PG_TRY is made of. */
@@ -71,11 +80,20 @@ extern void RollbackAndReleaseCurrentSubTransaction(void);
 
 #define SESSION_REPORT "quorate.session"
 
-/* Prefixes of extensions' functions that keep state in the server's process. */
-static const char *const STATEFUL_FUNCTIONS[] = {"dblink_connect", "hypopg_create_index", "hypopg_hide_index"};
+/* The first byte of a removed setting's name. It sorts last. */
+#define REMOVED CHAR_MAX
 
-static bool reports_session, has_session_report;
-static char *unused_report, *unused_names, *unused_digest;
+/*
+ * How the extensions of extensions.c keep state in the server's process: by the prefixes of their functions, by those of orafce's
+ * schemas, and for languages with global variables, by a setting that exists once the language is loaded.
+ */
+static const char *const STATEFUL_FUNCTIONS[] = {"dblink_connect", "hll_set_", "hypopg_create_index", "hypopg_hide_index",
+												 "isn_weak", "pl_profiler_set_", NULL};
+static const char *const STATEFUL_SCHEMAS[] = {"dbms_", "plvdate", "plvsubst", "utl_file", NULL};
+static const char *const STATEFUL_LANGUAGES[] = {"plperl.use_strict", "pltcl.start_proc", NULL};
+
+static bool reports_session, has_session_report, has_stateful_language;
+static char *unused_report, *unused_custom, *unused_unset, *unused_login, *unused_digest;
 static unsigned objects_made, pins_made, sequence_reads;
 static char last_value[24] = "-";
 /* What the running transaction may have done. */
@@ -93,6 +111,21 @@ static Setting **all_settings(int *count)
 	*count = GetNumConfigOptions();
 	return get_guc_variables();
 #endif
+}
+
+static bool is_custom(const Setting *setting)
+{
+	return (setting->flags & GUC_CUSTOM_PLACEHOLDER) && setting->source == PGC_S_SESSION;
+}
+
+static bool is_unset(const Setting *setting)
+{
+	return (setting->flags & GUC_CUSTOM_PLACEHOLDER) && setting->source == PGC_S_DEFAULT && setting->name[0] != REMOVED;
+}
+
+static bool is_of_login(const Setting *setting)
+{
+	return setting->context == PGC_USERSET && setting->source >= PGC_S_GLOBAL && setting->source <= PGC_S_DATABASE_USER;
 }
 
 /* FNV-1a, with the text's final zero. */
@@ -116,6 +149,8 @@ static uint64_t hash_of_settings(void)
 			hash = hash_on(hash_on(hash, settings[i]->name), GetConfigOption(settings[i]->name, false, false) ?: "");
 			pins_made += strcmp(settings[i]->name, "seed") == 0;
 		}
+		else if (is_unset(settings[i]))
+			hash = hash_on(hash, settings[i]->name);
 	return hash;
 }
 
@@ -132,16 +167,68 @@ static const char *show_session(void)
 	return report;
 }
 
-static const char *show_custom_settings(void)
+static const char *names_of(bool (*is_wanted)(const Setting *))
 {
 	const char *names = "";
 	int count;
 	Setting **settings = all_settings(&count);
 
 	for (int i = 0; i < count; i++)
-		if (settings[i]->source == PGC_S_SESSION && (settings[i]->flags & GUC_CUSTOM_PLACEHOLDER))
+		if (is_wanted(settings[i]))
 			names = psprintf("%s%s%s", names, *names ? "," : "", settings[i]->name);
 	return names;
+}
+
+static const char *show_custom_settings(void)
+{
+	return names_of(is_custom);
+}
+
+static const char *show_unset_settings(void)
+{
+	return names_of(is_unset);
+}
+
+static const char *show_login_settings(void)
+{
+	return names_of(is_of_login);
+}
+
+static bool is_in_list(const char *name, const char *list)
+{
+	for (size_t length; *list; list += length + (list[length] == ','))
+	{
+		length = strcspn(list, ",");
+		if (length == strlen(name) && strncasecmp(name, list, length) == 0)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * The server's table of settings is private, so a setting is removed by a name that no lookup finds. Its memory stays, and the
+ * proxy ends a connection that has removed many.
+ */
+static bool remove_unset_settings(char **kept, void **extra, int source)
+{
+	int count;
+	Setting **settings;
+
+	(void) extra;
+	if (source != PGC_S_SESSION)
+		return true;
+	settings = all_settings(&count);
+	for (int i = count - 1; i >= 0; i--)
+		if (is_unset(settings[i]) && !is_in_list(settings[i]->name, *kept))
+		{
+			Setting *removed = settings[i];
+
+			removed->name[0] = REMOVED;
+			/* Before version 16 this is the server's own array, which it searches by bisection. */
+			memmove(&settings[i], &settings[i + 1], (count - 1 - i) * sizeof *settings);
+			settings[count - 1] = removed;
+		}
+	return true;
 }
 
 /* The password's verifier has a salt that the user cannot read, so the digest tells nothing about it. */
@@ -198,10 +285,31 @@ static void define_session_report(void)
 	has_session_report = true;
 	DefineCustomStringVariable(SESSION_REPORT, "What the session's transactions have left in it.", NULL, &unused_report, "",
 							   PGC_INTERNAL, GUC_NO_SHOW_ALL | GUC_REPORT, NULL, NULL, show_session);
-	DefineCustomStringVariable("quorate.custom_settings", "The session's settings that no module defines.", NULL, &unused_names, "",
+	DefineCustomStringVariable("quorate.custom_settings", "The session's settings that no module defines.", NULL, &unused_custom, "",
 							   PGC_INTERNAL, GUC_NO_SHOW_ALL, NULL, NULL, show_custom_settings);
+	DefineCustomStringVariable("quorate.unset_settings", "The custom settings that have lost their value.", NULL, &unused_unset, "",
+							   PGC_USERSET, GUC_NO_SHOW_ALL, (void *) remove_unset_settings, NULL, show_unset_settings);
+	DefineCustomStringVariable("quorate.login_settings", "The settings of the role and the database.", NULL, &unused_login, "",
+							   PGC_INTERNAL, GUC_NO_SHOW_ALL, NULL, NULL, show_login_settings);
 	DefineCustomStringVariable("quorate.account_digest", "What a new login of the session's user depends on.", NULL, &unused_digest, "",
 							   PGC_INTERNAL, GUC_NO_SHOW_ALL, NULL, NULL, show_account_digest);
+}
+
+static void note_pin(void)
+{
+	pins_made++;
+	may_have_settings = true;
+}
+
+/* Triggers and DO blocks pass no hook, so look for the language's library. */
+static void note_languages(void)
+{
+	for (const char *const *name = STATEFUL_LANGUAGES; *name && !has_stateful_language; name++)
+		if (GetConfigOption(*name, true, false))
+		{
+			has_stateful_language = true;
+			note_pin();
+		}
 }
 
 static void report_transaction(int event, void *arg)
@@ -216,6 +324,7 @@ static void report_transaction(int event, void *arg)
 		read_last_value();
 	if (event != XACT_EVENT_COMMIT && event != XACT_EVENT_ABORT && event != XACT_EVENT_PREPARE)
 		return;
+	note_languages();
 	if (may_have_sequence && event != XACT_EVENT_COMMIT)
 		strcpy(last_value, "?");
 	sequence_reads += may_have_sequence;
@@ -227,10 +336,12 @@ static void report_transaction(int event, void *arg)
 	may_have_settings = may_have_objects = may_have_sequence = false;
 }
 
-static void note_pin(void)
+static bool has_prefix_among(const char *name, const char *const *prefixes)
 {
-	pins_made++;
-	may_have_settings = true;
+	for (; name && *prefixes; prefixes++)
+		if (strncmp(name, *prefixes, strlen(*prefixes)) == 0)
+			return true;
+	return false;
 }
 
 static void note_call(Oid function)
@@ -240,13 +351,13 @@ static void note_call(Oid function)
 	may_have_settings |= function == SET_CONFIG;
 	may_have_objects |= function >= FIRST_ADVISORY_LOCK && function <= LAST_ADVISORY_LOCK;
 	may_have_sequence |= function == NEXTVAL || function == SETVAL || function == SETVAL_AND_FLAG;
-	if (function < FIRST_USER_OBJECT || func_volatile(function) != 'v')
+	if (function < FIRST_USER_OBJECT)
 		return;
-	/* A function in C needs no statement to change a setting. */
+	/* Neither a function in C nor a SET clause needs a statement to change a setting. */
 	may_have_settings = true;
-	for (size_t i = 0; i < sizeof(STATEFUL_FUNCTIONS) / sizeof(STATEFUL_FUNCTIONS[0]); i++)
-		if (strncmp(get_func_name(function), STATEFUL_FUNCTIONS[i], strlen(STATEFUL_FUNCTIONS[i])) == 0)
-			note_pin();
+	if (has_prefix_among(get_func_name(function), STATEFUL_FUNCTIONS)
+		|| has_prefix_among(get_namespace_name(get_func_namespace(function)), STATEFUL_SCHEMAS))
+		note_pin();
 }
 
 static void note_access(int access, Oid catalog, Oid object, int part, void *arg)

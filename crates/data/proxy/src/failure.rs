@@ -46,6 +46,10 @@ pub enum Failure {
         "The database connection was lost, with session state that cannot move to another one."
     )]
     StateLost,
+    #[error(
+        "The setting {0} was added to the role or database after this session began. Connect again."
+    )]
+    SettingAdded(String),
     /// An error from the database server, during a login or while a session's state was being restored. Only MySQL's have a number.
     #[error("{message}")]
     Server {
@@ -71,9 +75,11 @@ impl Failure {
             Failure::Canceled => ("57014", 1317),
             Failure::IdleTimeout => ("57P05", 4031),
             // Report the MySQL error `ER_SERVER_SHUTDOWN`, after which client libraries discard the connection.
-            Failure::Io(_) | Failure::RolledBack | Failure::StateLost | Failure::Killed => {
-                ("08006", 1053)
-            }
+            Failure::Io(_)
+            | Failure::RolledBack
+            | Failure::StateLost
+            | Failure::SettingAdded(_)
+            | Failure::Killed => ("08006", 1053),
             Failure::OutcomeUnknown => ("08007", 1180),
             Failure::Server { state, number, .. } => (state, *number),
         }

@@ -17,7 +17,7 @@ use super::statements::{Statement, Statements, parse_prepared};
 use crate::failure::{Failure, Result};
 use crate::fields::Fields;
 use crate::peer::{BACKLOG_BYTES, MESSAGE_BYTES_MAX, Peer};
-use crate::pool::Lease;
+use crate::pool::{Lease, NO_REPORTS};
 
 pub(super) struct Command {
     pub(super) code: u8,
@@ -98,10 +98,10 @@ pub(super) struct Held {
 }
 
 impl Held {
-    pub(super) fn new(lease: Lease<Connection>, has_own_diagnostics: bool) -> Held {
+    pub(super) fn new(mut lease: Lease<Connection>, has_own_diagnostics: bool) -> Held {
         Held {
+            pin: (!lease.connection().has_reports).then_some(NO_REPORTS),
             lease,
-            pin: None,
             changed_variables: BTreeSet::new(),
             has_changed_database: false,
             has_reported_state: false,

@@ -27,19 +27,45 @@ pub(super) const SESSION_STATUS: StatusFlags = StatusFlags::SERVER_STATUS_IN_TRA
     .union(StatusFlags::from_bits_retain(0x8000));
 
 /// The variable that makes a server report the state that stored code leaves.
-const ASK_FOR_REPORTS: &str = "rds_limits_reports_session";
+pub(super) const ASK_FOR_REPORTS: &str = "rds_limits_reports_session";
 const ER_UNKNOWN_SYSTEM_VARIABLE: u16 = 1193;
+
+/// The variables that a session takes from the server's at its login, and that decide what its statements mean. A connection reset
+/// would take them anew.
+const OF_LOGIN: [&str; 14] = [
+    "auto_increment_increment",
+    "auto_increment_offset",
+    "default_week_format",
+    "div_precision_increment",
+    "foreign_key_checks",
+    "group_concat_max_len",
+    "last_insert_id",
+    "lc_time_names",
+    "max_sort_length",
+    "sql_mode",
+    "sql_safe_updates",
+    "time_zone",
+    "transaction_isolation",
+    "wait_timeout",
+];
+
+/// The part of a login's outcome that lasts for the client's session.
+#[derive(Clone)]
+pub(crate) struct Greeting {
+    pub(super) status: StatusFlags,
+    pub(super) variables: Variables,
+}
 
 pub(crate) struct Connection {
     pub(super) peer: Peer,
     pub(super) thread_id: u32,
     pub(super) is_mariadb: bool,
     pub(super) status: StatusFlags,
-    welcome: Arc<Welcome<StatusFlags>>,
+    welcome: Arc<Welcome<Greeting>>,
     /// Whether the server has said that stored code has left state in the session.
     pub(super) has_session_state: bool,
-    /// The session variables as they were after the login. A connection reset may not restore them.
-    pub(super) initial: Variables,
+    /// Whether the server reports such state.
+    pub(super) has_reports: bool,
     /// The SQL of the server's `init_connect` and of the proxy's init query. A connection reset undoes their effects, so they must
     /// run again after it.
     pub(super) scripts: Vec<Vec<u8>>,
@@ -149,20 +175,16 @@ impl Connection {
         self.run_script(init_query).await?;
         let names = CHARACTER_SET
             .into_iter()
-            .chain(["sql_mode", "wait_timeout", "last_insert_id"])
+            .chain(OF_LOGIN)
             .map(str::to_owned)
             .collect();
-        self.initial = self.read_variables(&names).await?;
+        let variables = self.read_variables(&names).await?;
         match self
             .call(com::QUERY, format!("SET {ASK_FOR_REPORTS}=1").as_bytes())
             .await
         {
-            Ok(_) => {
-                _ = self
-                    .initial
-                    .insert(ASK_FOR_REPORTS.to_owned(), "1".to_owned())
-            }
-            // The server has not restarted since an upgrade of Quorate, or has no plugin.
+            Ok(_) => self.has_reports = true,
+            // The server's node runs an earlier release, or has no plugin for this version.
             Err(Failure::Server {
                 number: ER_UNKNOWN_SYSTEM_VARIABLE,
                 ..
@@ -172,7 +194,10 @@ impl Connection {
         self.welcome = Arc::new(Welcome {
             began: self.welcome.began,
             account_digest: account.finish().as_ref().to_vec(),
-            greeting: self.status,
+            greeting: Greeting {
+                status: self.status,
+                variables,
+            },
         });
         Ok(())
     }
@@ -214,10 +239,9 @@ impl Drop for Connection {
 
 impl Server for Connection {
     type Cache = ();
-    /// The status flags of a new session.
-    type Greeting = StatusFlags;
+    type Greeting = Greeting;
 
-    fn welcome(&self) -> &Arc<Welcome<StatusFlags>> {
+    fn welcome(&self) -> &Arc<Welcome<Greeting>> {
         &self.welcome
     }
 
@@ -282,10 +306,13 @@ impl Server for Connection {
             welcome: Arc::new(Welcome {
                 began,
                 account_digest: Vec::new(),
-                greeting: StatusFlags::empty(),
+                greeting: Greeting {
+                    status: StatusFlags::empty(),
+                    variables: Variables::new(),
+                },
             }),
             has_session_state: false,
-            initial: Variables::new(),
+            has_reports: false,
             scripts: Vec::new(),
             is_used: false,
             set_role: b"SET ROLE DEFAULT".to_vec(),

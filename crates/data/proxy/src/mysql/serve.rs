@@ -10,6 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Connection;
 use super::command::{Command, Held};
+use super::connection::Greeting;
 use super::diagnostics::{Answer, Diagnostics};
 use super::effects::Effects;
 use super::login::{Claim, Handshake};
@@ -34,7 +35,7 @@ struct Session<'a> {
     peer: &'a mut Peer,
     /// The client's login, with its current database.
     login: Arc<Login>,
-    welcome: Arc<Welcome<StatusFlags>>,
+    welcome: Arc<Welcome<Greeting>>,
     diagnostics: Diagnostics,
     status: StatusFlags,
     variables: Variables,
@@ -132,7 +133,7 @@ impl Session<'_> {
         (self.held, self.loss, self.last_lease, self.variables) = (None, None, 0, Variables::new());
         self.set_role = None;
         self.client.set_user(&self.login.user);
-        (self.status, self.diagnostics) = (self.welcome.greeting, Diagnostics::default());
+        (self.status, self.diagnostics) = (self.welcome.greeting.status, Diagnostics::default());
         put_ok(self.peer, self.status);
         Ok(())
     }
@@ -283,14 +284,16 @@ impl Session<'_> {
                 lease.previous == Some(std::mem::replace(&mut self.last_lease, lease.number));
             let mut server = lease.server.clone();
             let connection = lease.connection();
+            let of_login = &self.welcome.greeting.variables;
             if !is_continued
                 && (std::mem::replace(&mut connection.is_used, true)
                     || !self.variables.is_empty()
                     || self.set_role.is_some()
+                    || connection.welcome().greeting.variables != *of_login
                     || connection.status != self.status)
             {
                 tokio::select! {
-                    restored = connection.restore(&self.variables, self.set_role.as_deref(), self.status) => match restored {
+                    restored = connection.restore(of_login, &self.variables, self.set_role.as_deref(), self.status) => match restored {
                         Err(failure) if failure.is_server_away() => continue,
                         other => other?,
                     },

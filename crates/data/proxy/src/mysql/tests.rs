@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::command::Command;
 use super::effects::Effects;
 use super::login::Claim;
-use super::packet::{put, take};
+use super::packet::{ERR, error_in, put, take};
 use super::response::{Next, Response};
 use super::statements::{Statement, Statements};
 use crate::peer::Peer;
@@ -126,6 +126,18 @@ proptest! {
     fn names_of_variables_are_safe_in_sql(sql in r#"(set |session|a|é|kill |/\*!|[-@'"`#*/(),.;=\\ ]){0,20}"#) {
         let names = String::from_iter(Effects::of(sql.as_bytes()).variables);
         prop_assert!(names.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_'));
+    }
+
+    #[test]
+    fn any_stream_is_cut_into_packets_within_the_limit(bytes in vec(prop_oneof![0_u8..4, any::<u8>()], 0..64)) {
+        let mut peer = Peer::new(tokio::io::empty());
+        peer.buffers.input.extend_from_slice(&bytes);
+        let mut taken = 0;
+        while let Ok(Some(packet)) = take(&mut peer, 32) {
+            taken += 4 + packet.len();
+            prop_assert!(packet.len() <= 32 && bytes[..taken].ends_with(&packet));
+            prop_assert!(error_in(&packet).is_none() || packet[0] == ERR);
+        }
     }
 
     #[test]

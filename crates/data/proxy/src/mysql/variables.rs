@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mysql_common::constants::StatusFlags;
 
 use super::Connection;
+use super::connection::ASK_FOR_REPORTS;
 use super::packet::{com, put_command};
 use crate::failure::Result;
 use crate::fields::text;
@@ -64,6 +65,7 @@ impl Connection {
     /// Resets a server connection's session state from its last client, and sets that of the next client.
     pub(super) async fn restore(
         &mut self,
+        of_login: &Variables,
         variables: &Variables,
         set_role: Option<&[u8]>,
         status: StatusFlags,
@@ -81,18 +83,17 @@ impl Connection {
             self.run_script(&script).await?;
         }
         let assignments = String::from_iter(
-            self.initial
+            of_login
                 .iter()
                 .chain(variables)
                 .map(|(name, value)| format!(",@@session.{name}={value}")),
         );
         let autocommit = u8::from(status.contains(StatusFlags::SERVER_STATUS_AUTOCOMMIT));
-        self.call(
-            com::QUERY,
-            format!("SET autocommit={autocommit}{assignments}").as_bytes(),
-        )
-        .await?;
-
+        let mut sql = format!("SET autocommit={autocommit}{assignments}");
+        if self.has_reports {
+            sql += &format!(",@@session.{ASK_FOR_REPORTS}=1");
+        }
+        self.call(com::QUERY, sql.as_bytes()).await?;
         Ok(())
     }
 }

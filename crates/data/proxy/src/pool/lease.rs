@@ -12,6 +12,9 @@ use super::lend::{Pool, PoolState};
 use super::state::{Grant, Idle, Login, Pooled};
 use crate::config::Route;
 
+/// The reason to pin each client of a server that lacks Quorate's module. Nothing else tells what stored code leaves in a session.
+pub(crate) const NO_REPORTS: &str = "a server that does not report sessions' state";
+
 /// Whether the server of a borrowed connection still takes traffic, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ServerStatus {

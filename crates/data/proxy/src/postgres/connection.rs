@@ -8,6 +8,7 @@ use bytes::{Bytes, BytesMut};
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{ChannelBinding, ScramSha256};
 
+use super::defaults::{Defaults, READ_DEFAULTS};
 use super::message::{
     SSL_REQUEST, VERSION_3, auth, columns, put, put_error, put_untagged, read, server_error,
 };
@@ -26,12 +27,80 @@ use crate::shared::{Server, Shared};
 const ACCOUNT_DIGEST: &str =
     "COALESCE(pg_catalog.current_setting('quorate.account_digest', true), '')";
 
+/// The part of a login's outcome that lasts for the client's session.
+#[derive(Clone)]
+pub(crate) struct Greeting {
+    /// The `ParameterStatus` messages, except that of `application_name`.
+    pub(super) parameters: Bytes,
+    pub(super) defaults: Arc<Defaults>,
+}
+
 pub(crate) struct Connection {
     pub(super) peer: Peer,
     pub(super) state: ServerState,
     pub(super) cancel_key: Bytes,
-    welcome: Arc<Welcome<BytesMut>>,
+    welcome: Arc<Welcome<Greeting>>,
     connections_max: usize,
+}
+
+impl Connection {
+    /// Runs the init query after a login, and reads what each session begins with.
+    async fn initialize(mut peer: Peer, init_query: String, began: Instant) -> Result<Connection> {
+        put(
+            &mut peer.buffers.output,
+            b'Q',
+            &[
+                init_query.as_bytes(),
+                b"\n;",
+                b"SELECT pg_catalog.current_setting('max_connections'), ",
+                ACCOUNT_DIGEST.as_bytes(),
+                b"\0",
+            ],
+        );
+        put(
+            &mut peer.buffers.output,
+            b'Q',
+            &[READ_DEFAULTS.as_bytes(), b"\0"],
+        );
+        let mut parameters = BytesMut::new();
+        let mut defaults = Defaults::default();
+        let mut cancel_key = Bytes::new();
+        let mut last_row = Bytes::new();
+        let mut report = None;
+        let mut readies = 0;
+        // One `ReadyForQuery` message ends the login, and one each query.
+        while readies < 3 {
+            match read(&mut peer).await? {
+                (b'E', body) => return Err(server_error(&body)),
+                (b'S', body) if let Some(parsed) = Report::parse(&body) => report = Some(parsed),
+                (b'S', body) if !body.starts_with(b"application_name\0") => {
+                    put(&mut parameters, b'S', &[&body])
+                }
+                (b'K', body) => cancel_key = body,
+                (b'D', body) if readies == 2 => defaults.add(&body)?,
+                (b'D', body) => last_row = body,
+                (b'Z', _) => readies += 1,
+                _ => {}
+            }
+        }
+        let [connections_max, account_digest] = columns(&last_row)?;
+        Ok(Connection {
+            peer,
+            state: ServerState::new(init_query, report),
+            cancel_key,
+            welcome: Arc::new(Welcome {
+                began,
+                account_digest: account_digest.to_vec(),
+                greeting: Greeting {
+                    parameters: parameters.freeze(),
+                    defaults: Arc::new(defaults),
+                },
+            }),
+            connections_max: text(connections_max)
+                .parse()
+                .map_err(|_| Failure::Protocol("max_connections is no number"))?,
+        })
+    }
 }
 
 impl Pooled for Connection {
@@ -52,10 +121,9 @@ impl Drop for Connection {
 
 impl Server for Connection {
     type Cache = Keys;
-    /// The `ParameterStatus` messages of a login, except that of `application_name`.
-    type Greeting = BytesMut;
+    type Greeting = Greeting;
 
-    fn welcome(&self) -> &Arc<Welcome<BytesMut>> {
+    fn welcome(&self) -> &Arc<Welcome<Greeting>> {
         &self.welcome
     }
 
@@ -68,6 +136,8 @@ impl Server for Connection {
             b'Q',
             &[b"SELECT ", ACCOUNT_DIGEST.as_bytes(), b"\0"],
         );
+        // A simple query drops the unnamed statement.
+        self.state.has_unnamed = false;
         let mut is_same = false;
         loop {
             match read(&mut self.peer).await? {
@@ -116,52 +186,7 @@ impl Server for Connection {
             ],
         );
         authenticate(&mut peer, &login.user, password.as_bytes()).await?;
-        let init_query = shared.config().init_query.clone();
-        put(
-            &mut peer.buffers.output,
-            b'Q',
-            &[
-                init_query.as_bytes(),
-                b"\n;",
-                b"SELECT pg_catalog.current_setting('max_connections'), ",
-                ACCOUNT_DIGEST.as_bytes(),
-                b"\0",
-            ],
-        );
-        let mut greeting = BytesMut::new();
-        let mut cancel_key = Bytes::new();
-        let mut last_row = Bytes::new();
-        let mut report = None;
-        let mut readies = 0;
-        // Read until PostgreSQL's second `ReadyForQuery` message. The first ends the login, and the second ends the query that the
-        // proxy sent after it.
-        while readies < 2 {
-            match read(&mut peer).await? {
-                (b'E', body) => return Err(server_error(&body)),
-                (b'S', body) if let Some(parsed) = Report::parse(&body) => report = Some(parsed),
-                (b'S', body) if !body.starts_with(b"application_name\0") => {
-                    put(&mut greeting, b'S', &[&body])
-                }
-                (b'K', body) => cancel_key = body,
-                (b'D', body) => last_row = body,
-                (b'Z', _) => readies += 1,
-                _ => {}
-            }
-        }
-        let [connections_max, account_digest] = columns(&last_row)?;
-        Ok(Connection {
-            peer,
-            state: ServerState::new(init_query, report),
-            cancel_key,
-            welcome: Arc::new(Welcome {
-                began,
-                account_digest: account_digest.to_vec(),
-                greeting,
-            }),
-            connections_max: text(connections_max)
-                .parse()
-                .map_err(|_| Failure::Protocol("max_connections is no number"))?,
-        })
+        Connection::initialize(peer, shared.config().init_query.clone(), began).await
     }
 
     async fn serve(shared: &Shared<Self>, client: &Client, peer: &mut Peer) -> Result<()> {

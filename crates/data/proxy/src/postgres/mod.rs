@@ -1,6 +1,7 @@
 //! PostgreSQL's protocol. Clients may pipeline, so a core without I/O (`session`) tracks the responses that are due.
 
 mod connection;
+mod defaults;
 mod effects;
 mod login;
 mod message;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 
-use super::effects::{CUSTOM_SETTINGS_MAX, Effects, TOO_MANY_SETTINGS};
+use super::effects::Effects;
 use super::message::{Message, put};
 use super::session::{Attached, Due};
 use super::statements::{Statement, next_serial};
@@ -17,15 +17,76 @@ const SERVER_STATEMENTS_MAX: usize = 500;
 /// Maximum outstanding responses. Socket backpressure does not bound them, because after an error the server discards messages
 /// without replying.
 const DUE_MAX: usize = 1_000_000;
+/// A name that no statement has on a server.
+const NO_STATEMENT: &[u8] = b"quorate: no statement";
+/// The name of the proxy's own statement. No client's has a NUL.
+const CARRIES_LASTVAL: &[u8] = b"\0lastval";
+
+/// The state of a client's prepared statement on its server connection.
+enum Prepared {
+    Absent,
+    /// It has been parsed again, and the server has yet to describe it.
+    Checking,
+    Ready(Arc<Statement>),
+}
 
 impl Attached<'_> {
-    pub(super) fn on_request(&mut self, message: Message<'_>, output: &mut BytesMut) -> Result<()> {
+    /// Handles a client's message. False if it must be handled again, once its statement has been checked.
+    pub(super) fn on_request(
+        &mut self,
+        message: Message<'_>,
+        output: &mut BytesMut,
+    ) -> Result<bool> {
         if self.progress.due.len() > DUE_MAX {
             return Err(Failure::Unsupported("so long a pipeline"));
         }
-        let mut fields = Fields(message.body);
         self.progress.has_begun = true;
         self.progress.is_unsynced |= matches!(message.tag, b'P' | b'B' | b'D' | b'C' | b'E');
+        if std::mem::take(&mut self.progress.has_changed_result) {
+            put(output, b'D', &[b"S", NO_STATEMENT, b"\0"]);
+            self.progress.due.push_back(Due::Refusal);
+            return Ok(true);
+        }
+        let mut fields = Fields(message.body);
+        match message.tag {
+            b'B' => {
+                let portal = fields.string()?;
+                match self.prepared(fields.string()?, output) {
+                    Prepared::Checking => return Ok(false),
+                    Prepared::Absent => {
+                        self.note_opaque();
+                        output.extend_from_slice(message.whole);
+                    }
+                    Prepared::Ready(statement) => {
+                        let statement = self.statement_to_bind(statement, output)?;
+                        self.note(&statement.effects, output);
+                        put(
+                            output,
+                            b'B',
+                            &[portal, b"\0", statement.server_name(), b"\0", fields.0],
+                        );
+                    }
+                }
+            }
+            b'D' if fields.byte()? == b'S' => match self.prepared(fields.string()?, output) {
+                Prepared::Checking => return Ok(false),
+                Prepared::Absent => output.extend_from_slice(message.whole),
+                Prepared::Ready(statement) => {
+                    if statement.digest.is_none() && statement.description.get().is_none() {
+                        self.close(NO_STATEMENT, output);
+                        self.describe(&statement, false, output);
+                    }
+                    put(output, b'D', &[b"S", statement.server_name(), b"\0"]);
+                }
+            },
+            _ => self.on_other_request(message, output)?,
+        }
+        Ok(true)
+    }
+
+    /// Handles a message that uses no prepared statement.
+    fn on_other_request(&mut self, message: Message<'_>, output: &mut BytesMut) -> Result<()> {
+        let mut fields = Fields(message.body);
         match message.tag {
             b'Q' => {
                 let sql = fields.string()?;
@@ -41,32 +102,14 @@ impl Attached<'_> {
             }
             b'P' => {
                 let name = fields.string()?;
-                let statement = Arc::new(Statement::new(name, fields.0, &self.session.settings)?);
+                let statement = Arc::new(Statement::new(name, fields.0)?);
                 self.session.statements.insert(name, statement.clone())?;
-                self.parse(statement, Some(name.to_vec()), output);
+                self.parse(statement.clone(), Some(name.to_vec()), output);
+                // Drivers keep the description of a named statement, even one that they got for a portal.
+                if !name.is_empty() {
+                    self.describe(&statement, false, output);
+                }
                 return Ok(());
-            }
-            b'B' => {
-                let portal = fields.string()?;
-                if let Some(statement) = self.prepared(fields.string()?, output)? {
-                    let statement = self.statement_to_bind(statement, output)?;
-                    self.note(&statement.effects, output);
-                    put(
-                        output,
-                        b'B',
-                        &[portal, b"\0", statement.server_name(), b"\0", fields.0],
-                    );
-                    return Ok(());
-                }
-                self.note_opaque();
-            }
-            b'D' => {
-                if fields.byte()? == b'S'
-                    && let Some(statement) = self.prepared(fields.string()?, output)?
-                {
-                    put(output, b'D', &[b"S", statement.server_name(), b"\0"]);
-                    return Ok(());
-                }
             }
             // Close can be forwarded as it is: the server has no statement under the client's name, but confirms anyway.
             b'C' => {
@@ -85,7 +128,7 @@ impl Attached<'_> {
                 self.end_batch(Due::Query);
             }
             b'c' | b'f' => self.end_copy(),
-            b'E' | b'H' | b'd' => {}
+            b'D' | b'E' | b'H' | b'd' => {}
             b'X' => {
                 self.progress.is_closed = true;
                 return Ok(());
@@ -107,11 +150,7 @@ impl Attached<'_> {
             && let Some(sql) = self.with_carried_lastval(&statement.effects, definition.string()?)
         {
             let definition = [&sql[..], b"\0", definition.0].concat();
-            let carrying = Arc::new(Statement::new(
-                b"lastval",
-                &definition,
-                &self.session.settings,
-            )?);
+            let carrying = Arc::new(Statement::new(CARRIES_LASTVAL, &definition)?);
             self.parse(carrying.clone(), None, output);
             return Ok(carrying);
         }
@@ -143,38 +182,41 @@ impl Attached<'_> {
     }
 
     /// Looks up the client's prepared statement of this name, and first prepares it on the server connection if that lacks it.
-    fn prepared(&mut self, name: &[u8], output: &mut BytesMut) -> Result<Option<Arc<Statement>>> {
-        let Some(mut statement) = self.session.statements.get(name) else {
+    fn prepared(&mut self, name: &[u8], output: &mut BytesMut) -> Prepared {
+        let Some(statement) = self.session.statements.get(name) else {
             if name.is_empty() {
-                // This client has no unnamed prepared statement. Close the server's, which the connection's previous client may
-                // have left.
+                // This client has no unnamed prepared statement. Close the server's, which the proxy may have left.
                 self.close(name, output);
             }
-            return Ok(None);
+            return Prepared::Absent;
         };
-        // The session's settings changed, so compute a new digest. Under the old one, other clients would share a statement
-        // parsed with different settings.
-        if statement.settings != self.session.settings {
-            statement = Arc::new(Statement::new(
-                name,
-                &statement.definition,
-                &self.session.settings,
-            )?);
-            self.session.statements.insert(name, statement.clone())?;
+        let is_there = statement.digest.map_or(self.server.has_unnamed, |digest| {
+            self.server
+                .statements
+                .get(&digest)
+                .is_some_and(|serial| *serial >= statement.serial)
+                || self.progress.sent_in_batch.contains(&digest)
+        });
+        if is_there {
+            return Prepared::Ready(statement);
         }
-        let is_there = statement
-            .digest
-            .map_or(self.progress.has_unnamed, |digest| {
-                self.server
-                    .statements
-                    .get(&digest)
-                    .is_some_and(|serial| *serial >= statement.serial)
-                    || self.progress.sent_in_batch.contains(&digest)
-            });
-        if !is_there {
-            self.parse(statement.clone(), None, output);
+        self.parse(statement.clone(), None, output);
+        if statement.description.get().is_none() {
+            return Prepared::Ready(statement);
         }
-        Ok(Some(statement))
+        // The tables may have changed since the client prepared it, and the client would misread other columns.
+        self.describe(&statement, true, output);
+        put(output, b'H', &[]);
+        Prepared::Checking
+    }
+
+    fn describe(&mut self, statement: &Arc<Statement>, is_check: bool, output: &mut BytesMut) {
+        put(output, b'D', &[b"S", statement.server_name(), b"\0"]);
+        self.progress.due.push_back(Due::Description {
+            statement: statement.clone(),
+            parameters: Vec::new(),
+            is_check,
+        });
     }
 
     fn parse(&mut self, statement: Arc<Statement>, name: Option<Vec<u8>>, output: &mut BytesMut) {
@@ -190,13 +232,10 @@ impl Attached<'_> {
                 }
                 self.progress.sent_in_batch.insert(digest);
             }
-            None => self.progress.has_unnamed = true,
+            None => self.server.has_unnamed = true,
         }
-        put(
-            output,
-            b'P',
-            &[statement.server_name(), b"\0", &statement.definition],
-        );
+        let (sql, types) = statement.parts();
+        put(output, b'P', &[statement.server_name(), b"\0", sql, types]);
         self.progress.due.push_back(Due::Parse {
             statement,
             serial: next_serial(),
@@ -214,7 +253,6 @@ impl Attached<'_> {
     fn note_opaque(&mut self) {
         self.progress.may_commit |= !self.progress.in_block;
         self.progress.has_run = true;
-        self.progress.needs_inspection |= self.server.report.is_none();
     }
 
     /// Updates the tracked session and transaction state for a statement that is about to run.
@@ -225,31 +263,13 @@ impl Attached<'_> {
         progress.may_commit |= !progress.in_block;
         progress.renews_pool |= effects.renews_pool;
         progress.renews_pool_at_end |= effects.renews_pool;
-        let has_state = progress.found_pin.is_some()
-            || (effects.removes_state && *session.settings != session.initial);
-        progress.needs_inspection |= effects.adds_state || (effects.removes_state && has_state);
-        if effects.removes_state {
-            self.server.settings = None;
-        }
-        progress.fixed_pin = progress.fixed_pin.or(effects.pin);
+        progress.needs_inspection |= effects.may_unpin && progress.found_pin.is_some();
         progress.has_run = true;
-        let is_reported = self.server.report.is_some();
-        progress.needs_inspection |= !is_reported;
-        if effects.hides_setting && !is_reported {
-            progress.fixed_pin = Some("set_config with a computed name");
-        }
         if effects.discards_sequences {
             session.lastval = None;
         }
-        if effects.reads_sequence && !progress.in_block && !(effects.is_lastval && is_reported) {
+        if effects.reads_sequence && !progress.in_block && !effects.is_lastval {
             progress.fixed_pin = Some("lastval or currval outside a transaction");
-        }
-        if session.custom_settings.len() < CUSTOM_SETTINGS_MAX {
-            session
-                .custom_settings
-                .extend(effects.custom_settings.iter().cloned());
-        } else {
-            progress.fixed_pin = Some(TOO_MANY_SETTINGS);
         }
         if effects.drops_statements {
             progress.dropped_at = next_serial();

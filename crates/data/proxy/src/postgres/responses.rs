@@ -2,19 +2,30 @@
 
 use std::sync::Arc;
 
-use super::message::{Message, columns, error_field, server_error};
+use bytes::BytesMut;
+
+use super::message::{Message, columns, error_field, put, server_error};
 use super::report::{Lastval, Report};
 use super::session::{Attached, Due};
 use super::settings::{PIN, TEMPORARY_SCHEMA};
+use super::statements::{Description, result_columns};
 use crate::failure::{Failure, Result};
 use crate::fields::text;
 
 const UNEXPECTED: Failure = Failure::Protocol("the server's response was not expected");
+/// The server's own error for a changed result. Drivers know it by its routine, and prepare the statement again.
+const CHANGED_RESULT: &[u8] =
+    b"SERROR\0VERROR\0C0A000\0Mcached plan must not change result type\0RRevalidateCachedQuery\0\0";
 
 impl Attached<'_> {
     /// Handles a server's message. True if it is forwarded to the client.
-    pub(super) fn on_response(&mut self, message: Message<'_>) -> Result<bool> {
+    pub(super) fn on_response(
+        &mut self,
+        message: Message<'_>,
+        to_client: &mut BytesMut,
+    ) -> Result<bool> {
         let progress = &mut *self.progress;
+        progress.has_failed = message.tag == b'E' || (progress.has_failed && message.tag != b'Z');
         if message.tag == b'E' && matches!(error_field(message.body, b'V'), b"FATAL" | b"PANIC") {
             // Do not forward the server's fatal error if it is about a shutdown. The proxy's own error for the lost connection
             // tells the client more.
@@ -37,13 +48,17 @@ impl Attached<'_> {
             }
             (Some(Due::Restoration | Due::Discard), _) => return Ok(false),
             (Some(Due::Inspection), _) => return self.on_inspection(message),
+            (Some(Due::Description { .. }), b't' | b'T' | b'n') => {
+                self.on_description(message)?;
+                return Ok(false);
+            }
+            (Some(Due::Refusal), b'E') => {
+                put(to_client, b'E', &[CHANGED_RESULT]);
+                return Ok(false);
+            }
             (_, b'1' | b'3') => return self.on_completion(),
             (_, b'Z') => self.on_ready(message.body != b"I")?,
-            (_, b'S') => {
-                progress.has_changed_settings = true;
-                self.server.has_reported_settings = true;
-                progress.needs_inspection |= !progress.in_block && self.server.settings.is_some()
-            }
+            (_, b'S') => self.server.has_reported_settings = true,
             (_, b'G') => progress.is_copying = true,
             (_, b'E') => progress.is_spoiled |= progress.is_copying,
             (_, b'C') => match message.body {
@@ -85,6 +100,39 @@ impl Attached<'_> {
         }
     }
 
+    fn on_description(&mut self, message: Message<'_>) -> Result<()> {
+        let progress = &mut *self.progress;
+        let Some(Due::Description {
+            statement,
+            parameters,
+            is_check,
+        }) = progress.due.front_mut()
+        else {
+            return Err(UNEXPECTED);
+        };
+        let columns = match message.tag {
+            b't' => {
+                *parameters = message.body.to_vec();
+                return Ok(());
+            }
+            b'T' => result_columns(message.body)?,
+            _ => Vec::new(),
+        };
+        let known = statement.description.get_or_init(|| Description {
+            parameters: std::mem::take(parameters),
+            columns: columns.clone(),
+        });
+        if *is_check && known.columns != columns {
+            progress.has_changed_result = true;
+            self.server.forget(statement);
+            progress
+                .sent_in_batch
+                .retain(|it| Some(*it) != statement.digest);
+        }
+        progress.due.pop_front();
+        Ok(())
+    }
+
     fn on_completion(&mut self) -> Result<bool> {
         match self.progress.due.pop_front() {
             Some(Due::Parse {
@@ -92,11 +140,8 @@ impl Attached<'_> {
                 serial,
                 name,
             }) => {
-                // Mark the server's prepared statement as reusable only if it was not deallocated and no setting has changed: after
-                // a SET, its digest no longer identifies the settings that it was parsed with.
-                let is_current = serial > self.progress.dropped_at
-                    && !self.progress.needs_inspection
-                    && !self.progress.has_changed_settings;
+                // A DEALLOCATE ALL may already be on its way.
+                let is_current = serial > self.progress.dropped_at;
                 if let Some(digest) = statement.digest {
                     self.server
                         .statements
@@ -124,10 +169,7 @@ impl Attached<'_> {
                 Due::Parse {
                     statement, name, ..
                 } => {
-                    match statement.digest {
-                        Some(digest) => _ = self.server.statements.pop(&digest),
-                        None => progress.has_unnamed = false,
-                    }
+                    self.server.forget(&statement);
                     if let Some(name) = name
                         && statements
                             .get(&name)
@@ -136,6 +178,11 @@ impl Attached<'_> {
                         statements.remove(&name);
                     }
                 }
+                Due::Description {
+                    statement,
+                    is_check: true,
+                    ..
+                } => self.server.forget(&statement),
                 Due::Close(Some((name, statement))) if statements.get(&name).is_none() => {
                     statements.insert(&name, statement)?
                 }
@@ -174,7 +221,7 @@ impl Attached<'_> {
                         .chain(found.clone())
                         .collect(),
                 );
-                self.server.settings = Some(Arc::new(found));
+                self.server.settings = Arc::new(found);
             }
             _ => {}
         }

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use bytes::{Buf, BytesMut};
+use bytes::Buf;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::Connection;
+use super::connection::Greeting;
 use super::login::log_in;
 use super::message::{peek, put, put_error};
 use super::session::{Attached, Phase, Progress, Session, next_request};
@@ -18,7 +19,7 @@ use crate::failure::{Failure, Result};
 use crate::peer::{BACKLOG_BYTES, MESSAGE_BYTES_MAX, Peer};
 use crate::pool::{Lease, Login, ServerStatus};
 use crate::registry::Client;
-use crate::shared::{LOGIN_WITHIN, Shared};
+use crate::shared::{LOGIN_WITHIN, Server, Shared};
 
 /// While a server drains, a pinned session gets this long to unpin. Many pins are short, such as the held cursor of Django's
 /// `iterator()`.
@@ -29,7 +30,8 @@ pub(super) async fn serve(
     client: &Client,
     peer: &mut Peer,
 ) -> Result<()> {
-    let Some((login, welcome, mut session)) = Box::pin(greet(shared, client, peer)).await? else {
+    let Some((mut login, welcome, mut session)) = Box::pin(greet(shared, client, peer)).await?
+    else {
         return Ok(());
     };
     let mut last_lease = 0;
@@ -53,6 +55,17 @@ pub(super) async fn serve(
             }
             other => other?,
         };
+        let later = lease.connection().welcome();
+        if later.account_digest != welcome.account_digest
+            && let Some(own) = welcome
+                .greeting
+                .defaults
+                .kept_by(&login, &later.greeting.defaults)?
+        {
+            login = Arc::new(own);
+            lease.put_back();
+            continue;
+        }
         let is_continued = lease.previous.is_none_or(|previous| previous == last_lease);
         // A server process that has used a temporary table refuses to change `temp_buffers`, even after a reset.
         if !is_continued
@@ -132,7 +145,7 @@ async fn greet(
     shared: &Shared<Connection>,
     client: &Client,
     peer: &mut Peer,
-) -> Result<Option<(Arc<Login>, Arc<Welcome<BytesMut>>, Session)>> {
+) -> Result<Option<(Arc<Login>, Arc<Welcome<Greeting>>, Session)>> {
     let Some(startup) = timeout(LOGIN_WITHIN, log_in(shared, peer))
         .await
         .map_err(io::Error::from)??
@@ -142,7 +155,7 @@ async fn greet(
     let login = Arc::new(startup.login);
     let welcome = shared.admit(client.role, peer, &login).await?;
     let output = &mut peer.buffers.output;
-    output.extend_from_slice(&welcome.greeting);
+    output.extend_from_slice(&welcome.greeting.parameters);
     put(
         output,
         b'S',

@@ -1,9 +1,9 @@
 //! The state machine of a PostgreSQL client's session in a DB proxy, across the server connections that it borrows. It does no I/O.
 //!
 //! Invariant: the queue `due` has one entry for each `ParseComplete`, `CloseComplete` and `ReadyForQuery` that the server has yet
-//! to send, in order.
+//! to send, and for each response to the proxy's own requests, in order.
 
-use std::collections::{BTreeSet, HashSet, VecDeque};
+use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::{Buf, BytesMut};
@@ -11,31 +11,37 @@ use lru::LruCache;
 
 use super::message::{peek, put};
 use super::report::Report;
-use super::settings::{APPLICATION_NAME, Settings, discard, inspection, restoration};
+use super::settings::{APPLICATION_NAME, INSPECTION, Settings, custom_names, discard, restoration};
 use super::statements::{Digest, Statement, Statements};
 use crate::failure::{Failure, Result};
 use crate::peer::{Buffers, MESSAGE_BYTES_MAX};
+use crate::pool::NO_REPORTS;
 
 /// The body of a Bind message for the unnamed portal and statement, without parameters or formats.
 const BIND_UNNAMED: [u8; 8] = [0; 8];
 /// The body of an Execute message for the unnamed portal, without a row limit.
 const EXECUTE_UNNAMED: [u8; 5] = [0; 5];
 
+/// A server's process keeps the memory of each custom setting that it has removed, so its connection ends after this many.
+const REMOVED_SETTINGS_MAX: usize = 256;
+
 /// The state of a server's session, as far as the proxy knows it.
 pub(super) struct ServerState {
     pub(super) init_query: String,
-    /// The server session's current settings; none if they are unknown.
-    pub(super) settings: Option<Arc<Settings>>,
+    pub(super) settings: Arc<Settings>,
     /// Whether the server has sent a `ParameterStatus` message since the proxy last restored a client's settings on this
     /// connection.
     pub(super) has_reported_settings: bool,
     /// The server's prepared statements, each with the sequence number of its Parse.
     pub(super) statements: LruCache<Digest, u64>,
-    /// The server's last report. None if it lacks the module that sends them: its state is then read after every transaction.
+    /// The server's last report. None if it lacks the module that sends them: its clients are then pinned.
     pub(super) report: Option<Report>,
     /// Whether the client has used a sequence since the connection's last reset.
     pub(super) has_lastval: bool,
     pub(super) has_temporary_schema: bool,
+    /// Whether it has the client's unnamed statement.
+    pub(super) has_unnamed: bool,
+    removed_settings: usize,
 }
 
 impl ServerState {
@@ -45,9 +51,19 @@ impl ServerState {
             report,
             has_lastval: false,
             has_temporary_schema: false,
-            settings: Some(Arc::default()),
+            has_unnamed: false,
+            removed_settings: 0,
+            settings: Arc::default(),
             has_reported_settings: false,
             statements: LruCache::unbounded(),
+        }
+    }
+
+    /// Has a statement parsed again before its next use.
+    pub(super) fn forget(&mut self, statement: &Statement) {
+        match statement.digest {
+            Some(digest) => _ = self.statements.pop(&digest),
+            None => self.has_unnamed = false,
         }
     }
 }
@@ -55,9 +71,9 @@ impl ServerState {
 /// A client's session state, which persists across the server connections that it borrows.
 #[derive(Default)]
 pub(super) struct Session {
+    /// The settings that a `RESET` leaves, and that a connection may lack.
     pub(super) initial: Settings,
     pub(super) settings: Arc<Settings>,
-    pub(super) custom_settings: BTreeSet<String>,
     pub(super) statements: Statements,
     /// The value of `lastval()`, if it is known. No SQL can give it to another connection.
     pub(super) lastval: Option<i64>,
@@ -111,6 +127,15 @@ pub(super) enum Due {
     Close(Option<(Vec<u8>, Arc<Statement>)>),
     /// The response to a Close or Parse that the proxy itself sent. It is not forwarded to the client.
     Hidden,
+    /// The two responses to the proxy's own Describe, of which `parameters` is the first. It always follows a Parse or Close.
+    Description {
+        statement: Arc<Statement>,
+        parameters: Vec<u8>,
+        /// Whether the client's next message waits until the result's columns have been compared.
+        is_check: bool,
+    },
+    /// The error that the proxy has provoked, so that the server fails the batch of a statement whose result has changed.
+    Refusal,
     Sync,
     Query,
     Restoration,
@@ -142,8 +167,10 @@ pub(super) struct Progress {
     pub(super) has_run: bool,
     /// Whether the client's requests are held until its settings have been restored on the connection.
     pub(super) awaits_restoration: bool,
-    /// Whether the server has reported a changed setting, even one that lasts only for the transaction.
-    pub(super) has_changed_settings: bool,
+    /// Whether the server has sent an error since its last ReadyForQuery.
+    pub(super) has_failed: bool,
+    /// Whether the statement of the client's waiting message has other result columns than when the client prepared it.
+    pub(super) has_changed_result: bool,
     pub(super) is_closed: bool,
     /// Whether a transaction was open at the last ReadyForQuery.
     pub(super) in_transaction: bool,
@@ -156,7 +183,6 @@ pub(super) struct Progress {
     /// The statements whose Parse was sent since the last Sync. They count as prepared: if a Parse fails, the server skips their
     /// uses too.
     pub(super) sent_in_batch: HashSet<Digest>,
-    pub(super) has_unnamed: bool,
     /// The Parse sequence number at the last DEALLOCATE ALL. Statements prepared before it are gone.
     pub(super) dropped_at: u64,
     /// The number of empty statements that the proxy has prepared on the server, only so that the client's pending `DEALLOCATE`
@@ -166,7 +192,7 @@ pub(super) struct Progress {
     pub(super) inspected: Settings,
     pub(super) found_pin: Option<String>,
     pub(super) fixed_pin: Option<&'static str>,
-    /// Whether the proxy has lost track of the server's responses: more may come than its queue of expected ones (`due`) lists.
+    /// Whether the connection must not be used again, for example because more responses may come than `due` lists.
     pub(super) is_spoiled: bool,
     pub(super) renews_pool: bool,
     /// Whether to replace the pool's connections again when the transaction ends. Those opened before the commit would miss its
@@ -181,6 +207,15 @@ impl Progress {
 
     pub(super) fn is_reusable(&self) -> bool {
         !self.is_spoiled && self.stand_ins == 0
+    }
+
+    /// Whether a statement's columns are being compared. After an error the server skips that, until the next Sync.
+    fn awaits_check(&self) -> bool {
+        let ends_batch = |due: &Due| matches!(due, Due::Sync | Due::Query);
+        matches!(
+            self.due.back(),
+            Some(Due::Description { is_check: true, .. })
+        ) && (!self.has_failed || self.due.iter().any(ends_batch))
     }
 
     /// Whether the client expects a response.
@@ -213,14 +248,17 @@ impl Attached<'_> {
     pub(super) fn begin(&mut self, is_continued: bool, to_server: &mut BytesMut) {
         let server = &mut *self.server;
         let settings = &self.session.settings;
-        let has_same_settings = server.settings.as_ref() == Some(settings);
+        let has_same_settings = server.settings == *settings;
+        if server.report.is_none() {
+            self.progress.fixed_pin = Some(NO_REPORTS);
+        }
         // Skip the reset only if no other client used the connection. Any query may leave state, since a view can call a
         // function.
         if has_same_settings && is_continued {
             return;
         }
         server.statements.clear();
-        server.has_lastval = false;
+        (server.has_lastval, server.has_unnamed) = (false, false);
         let script = server.init_query.clone();
         // The cheap connection reset (`discard`) sends no `Sync`, so its `ParameterStatus` messages would look like responses to
         // the client. Use it only if it changes no setting that the server reports.
@@ -239,21 +277,23 @@ impl Attached<'_> {
         }
         // If restoring the session's settings can fail, hold the client's requests until it has succeeded. Otherwise a pipelined
         // `ROLLBACK` would clear the failure, and later statements would run.
-        self.progress.awaits_restoration = **settings != self.session.initial
+        self.progress.awaits_restoration = settings.keys().any(|name| name != APPLICATION_NAME)
             || !script.is_empty()
-            || server
-                .settings
-                .as_ref()
-                .is_some_and(|last| last.contains_key("statement_timeout"));
-        server.settings = Some(settings.clone());
+            || server.settings.contains_key("statement_timeout");
+        let last = std::mem::replace(&mut server.settings, settings.clone());
+        let is_foreign = |name: &&str| !settings.contains_key(*name);
+        let foreign = custom_names(&last).filter(is_foreign).count();
+        server.removed_settings += foreign;
+        self.progress.is_spoiled |= server.removed_settings > REMOVED_SETTINGS_MAX;
         server.has_reported_settings = false;
-        self.query(to_server, &restoration(&script, settings), Due::Restoration);
+        let sql = restoration(&script, settings, foreign > 0);
+        self.query(to_server, &sql, Due::Restoration);
     }
 
     fn query(&mut self, to_server: &mut BytesMut, sql: &str, due: Due) {
         put(to_server, b'Q', &[sql.as_bytes(), b"\0"]);
         self.progress.due.push_back(due);
-        self.progress.has_unnamed = false;
+        self.server.has_unnamed = false;
     }
 
     /// Relays all complete messages between the client and the server, in both directions. `is_leaving` says that the client must
@@ -265,25 +305,23 @@ impl Attached<'_> {
         is_leaving: bool,
     ) -> Result<Phase> {
         while let Some(message) = peek(&server.input, MESSAGE_BYTES_MAX)? {
-            if self.on_response(message)? {
+            if self.on_response(message, &mut client.output)? {
                 client.output.extend_from_slice(message.whole);
             }
             server.input.advance(message.whole.len());
         }
         if matches!(self.phase(), Phase::Done | Phase::Pinned)
             && std::mem::take(&mut self.progress.needs_inspection)
+            && self.progress.fixed_pin.is_none()
         {
-            self.query(
-                &mut server.output,
-                &inspection(&self.session.custom_settings),
-                Due::Inspection,
-            );
+            self.query(&mut server.output, INSPECTION, Due::Inspection);
         }
         while self.takes_requests(is_leaving)
             && let Some(message) = peek(&client.input, MESSAGE_BYTES_MAX)?
         {
-            self.on_request(message, &mut server.output)?;
-            client.input.advance(message.whole.len());
+            if self.on_request(message, &mut server.output)? {
+                client.input.advance(message.whole.len());
+            }
         }
         Ok(self.phase())
     }
@@ -291,7 +329,7 @@ impl Attached<'_> {
     pub(super) fn takes_requests(&self, is_leaving: bool) -> bool {
         let progress = &self.progress;
         match progress.due.front() {
-            _ if progress.is_closed => false,
+            _ if progress.is_closed || progress.awaits_check() => false,
             Some(Due::Inspection) => false,
             Some(Due::Restoration) if progress.awaits_restoration => false,
             // While the connection reset is pending, forward the client's messages only up to their first `Sync` or query. If the

@@ -1,6 +1,6 @@
 //! The SQL that reads a session's state from one server connection, and restores it on another.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// A session's settings, by name.
 pub(super) type Settings = BTreeMap<String, String>;
@@ -11,10 +11,16 @@ pub(super) const PIN: &str = "";
 /// The pseudo setting name under which that query says that the server's process has made temporary objects.
 pub(super) const TEMPORARY_SCHEMA: &str = " ";
 
+/// The value of a custom setting that the session has used, and that has no value now. No real value has a NUL.
+pub(super) const UNSET: &str = "\0";
+
 /// `DISCARD ALL`, in a form that a transaction block allows.
 const RESET: &str = "RESET ROLE;RESET ALL;CLOSE ALL;DEALLOCATE ALL;UNLISTEN *;DISCARD TEMP;DISCARD SEQUENCES;SELECT pg_catalog.pg_advisory_unlock_all();";
 
-const STATE: &str = "\
+/// The query that reads a session's state. Its rows are names with values, which are UTF-8 in hex.
+pub(super) const INSPECTION: &str = "\
+SELECT pg_catalog.lower(unset), '00' FROM pg_catalog.string_to_table(pg_catalog.current_setting('quorate.unset_settings', true), ',') AS unset \
+UNION ALL SELECT n, pg_catalog.encode(pg_catalog.convert_to(v, 'UTF8'), 'hex') FROM (\
 SELECT name, pg_catalog.current_setting(name) FROM pg_catalog.pg_settings WHERE source = 'session' AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable') \
 UNION ALL SELECT pg_catalog.lower(custom), pg_catalog.current_setting(custom) \
   FROM pg_catalog.string_to_table(pg_catalog.current_setting('quorate.custom_settings', true), ',') AS custom \
@@ -25,7 +31,8 @@ UNION ALL SELECT '', 'temporary objects' WHERE EXISTS (SELECT FROM pg_catalog.pg
 UNION ALL SELECT '', 'an advisory lock' WHERE EXISTS (SELECT FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid()) \
 UNION ALL SELECT '', 'LISTEN' WHERE EXISTS (SELECT FROM pg_catalog.pg_listening_channels()) \
 UNION ALL SELECT '', 'a cursor WITH HOLD' WHERE EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE is_holdable) \
-UNION ALL SELECT '', 'PREPARE in SQL' WHERE EXISTS (SELECT FROM pg_catalog.pg_prepared_statements WHERE from_sql)";
+UNION ALL SELECT '', 'PREPARE in SQL' WHERE EXISTS (SELECT FROM pg_catalog.pg_prepared_statements WHERE from_sql)\
+) AS state (n, v) WHERE v IS NOT NULL";
 
 fn is_plain(text: &str) -> bool {
     text.bytes()
@@ -34,7 +41,9 @@ fn is_plain(text: &str) -> bool {
 
 /// An SQL expression that evaluates to this text, in any encoding and under any setting.
 fn literal(text: &str) -> String {
-    if is_plain(text) {
+    if text == UNSET {
+        String::from("NULL")
+    } else if is_plain(text) {
         format!("'{text}'")
     } else {
         format!(
@@ -44,17 +53,12 @@ fn literal(text: &str) -> String {
     }
 }
 
-/// The query that reads a session's state. Its rows are names with values, which are UTF-8 in hex.
-pub(super) fn inspection(custom: &BTreeSet<String>) -> String {
-    let custom = String::from_iter(custom.iter().map(|name| {
-        format!(
-            " UNION ALL SELECT {0}, pg_catalog.current_setting({0}, true)",
-            literal(name)
-        )
-    }));
-    format!(
-        "SELECT n, pg_catalog.encode(pg_catalog.convert_to(v, 'UTF8'), 'hex') FROM ({STATE}{custom}) AS state (n, v) WHERE v IS NOT NULL"
-    )
+/// The names with a dot. Those that no extension defines exist on a server only once a session has used them.
+pub(super) fn custom_names(settings: &Settings) -> impl Iterator<Item = &str> {
+    settings
+        .keys()
+        .map(String::as_str)
+        .filter(|name| name.contains('.'))
 }
 
 /// The statements of a cheap connection reset, for a session that sets at most `application_name`. They leave no transaction
@@ -76,7 +80,7 @@ pub(super) fn discard(settings: &Settings) -> Option<Vec<String>> {
 
 /// The SQL that gives a connection a session's settings. If it fails, its transaction stays aborted, so the statements that are
 /// pipelined behind it fail too.
-pub(super) fn restoration(after_reset: &str, settings: &Settings) -> String {
+pub(super) fn restoration(after_reset: &str, settings: &Settings, removes_custom: bool) -> String {
     // Set `role` and `statement_timeout` last: the role may not be allowed to set the others, and the timeout may be too short
     // for them.
     let mut ordered = Vec::from_iter(settings);
@@ -96,7 +100,18 @@ pub(super) fn restoration(after_reset: &str, settings: &Settings) -> String {
             )
         }
     }));
+    let removal = if removes_custom {
+        let kept = Vec::from_iter(custom_names(settings)).join(",");
+        format!(
+            "SELECT pg_catalog.set_config('quorate.unset_settings', {}, true);",
+            literal(&kept)
+        )
+    } else {
+        String::new()
+    };
     // Set the isolation level explicitly. The connection's previous client may have made SERIALIZABLE the default, which a standby
     // refuses.
-    format!("BEGIN ISOLATION LEVEL READ COMMITTED;{RESET}{after_reset}\n;{assignments}COMMIT")
+    format!(
+        "BEGIN ISOLATION LEVEL READ COMMITTED;{RESET}{after_reset}\n;{removal}{assignments}COMMIT"
+    )
 }

@@ -1,13 +1,12 @@
-//! Prepared statements. A client has them by its own names; servers have them by a digest, so that clients share them.
+//! Prepared statements. A client has them by its own names; servers have them by the digests of those names.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use ring::digest;
 
 use super::effects::Effects;
-use super::settings::{APPLICATION_NAME, Settings};
 use crate::failure::{Failure, Result};
 use crate::fields::Fields;
 
@@ -22,37 +21,47 @@ pub(super) fn next_serial() -> u64 {
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
+/// The server's description of a prepared statement, as the client may have seen it.
+pub(super) struct Description {
+    /// The number and types of the parameters, encoded as in a `Parse` message.
+    pub(super) parameters: Vec<u8>,
+    /// The names and types of the result's columns.
+    pub(super) columns: Vec<u8>,
+}
+
+/// The parts of a `RowDescription` message that a server refuses to change in a prepared statement.
+pub(super) fn result_columns(body: &[u8]) -> Result<Vec<u8>> {
+    let mut fields = Fields(body);
+    let mut columns = Vec::new();
+    let _count = fields.bytes(2)?;
+    while !fields.0.is_empty() {
+        columns.extend(fields.string()?);
+        let _table_and_number = fields.bytes(6)?;
+        columns.push(0);
+        columns.extend(fields.bytes(10)?);
+        let _format = fields.bytes(2)?;
+    }
+    Ok(columns)
+}
+
 pub(super) struct Statement {
     /// The digest under which servers know the prepared statement; none for the unnamed statement.
     pub(super) digest: Option<Digest>,
     /// The prepared statement's SQL and parameter types, encoded as in PostgreSQL's `Parse` message.
     pub(super) definition: Vec<u8>,
     pub(super) effects: Effects,
-    /// The session settings that the digest covers.
-    pub(super) settings: Arc<Settings>,
+    pub(super) description: OnceLock<Description>,
     /// The sequence number of the client's Parse. An older copy on a server is not reused: the client may have prepared it again
     /// after a schema change.
     pub(super) serial: u64,
 }
 
 impl Statement {
-    pub(super) fn new(
-        name: &[u8],
-        definition: &[u8],
-        settings: &Arc<Settings>,
-    ) -> Result<Statement> {
+    pub(super) fn new(name: &[u8], definition: &[u8]) -> Result<Statement> {
         let digest = (!name.is_empty()).then(|| {
-            let mut context = digest::Context::new(&digest::SHA256);
-            context.update(definition);
-            // Include the settings in the digest: the search path and the time zone change the meaning of names and literals.
-            for (name, value) in settings
-                .iter()
-                .filter(|(name, _)| *name != APPLICATION_NAME)
-            {
-                context.update(format!("\0{name}\0{value}").as_bytes());
-            }
             let mut digest = Digest::default();
-            hex::encode_to_slice(&context.finish().as_ref()[..16], &mut digest)
+            let hash = digest::digest(&digest::SHA256, name);
+            hex::encode_to_slice(&hash.as_ref()[..16], &mut digest)
                 .expect("16 bytes are 32 digits");
             digest
         });
@@ -60,9 +69,20 @@ impl Statement {
             digest,
             definition: definition.to_vec(),
             effects: Effects::of(Fields(definition).string()?),
-            settings: settings.clone(),
+            description: OnceLock::new(),
             serial: next_serial(),
         })
+    }
+
+    /// The SQL with its final NUL, and the parameters' types. Once a server has inferred those, they stay, as the client sends its
+    /// values in them.
+    pub(super) fn parts(&self) -> (&[u8], &[u8]) {
+        let end = memchr::memchr(0, &self.definition).map_or(0, |at| at + 1);
+        let (sql, given) = self.definition.split_at(end);
+        (
+            sql,
+            self.description.get().map_or(given, |it| &it.parameters),
+        )
     }
 
     pub(super) fn server_name(&self) -> &[u8] {

@@ -5,10 +5,12 @@ use postgres_protocol::authentication::sasl::{ChannelBinding, ScramSha256};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::effects::Effects;
-use super::message::{VERSION_3, peek, put};
+use super::defaults::Defaults;
+use super::message::{VERSION_3, columns, peek, put, server_error};
+use super::report::Report;
 use super::scram::{Exchange, Keys};
 use super::session::{Attached, Phase, Progress, ServerState, Session};
+use super::statements::result_columns;
 use crate::failure::Result;
 use crate::fields::{Fields, text};
 use crate::peer::Buffers;
@@ -62,6 +64,15 @@ impl Rig {
         .step(&mut self.client, &mut self.server, false)
     }
 
+    fn begin(&mut self, is_continued: bool) {
+        Attached {
+            session: &mut self.session,
+            server: &mut self.state,
+            progress: &mut self.progress,
+        }
+        .begin(is_continued, &mut self.server.output);
+    }
+
     fn request(&mut self, messages: &[&str]) -> String {
         self.step(messages, &[]).unwrap();
         tags(&mut self.server.output)
@@ -73,39 +84,73 @@ impl Rig {
     }
 }
 
-#[test]
-fn a_statement_is_prepared_again_on_another_connection_unseen() {
+/// A `RowDescription` of one column `n`, whose type ends in this byte.
+fn row_of(kind: char) -> String {
+    format!("T\0\x01n\0\0\0\0\0\0\0\0\0\0{kind}\0\x04\0\0\0\0\0\0")
+}
+
+/// A session with the statement `s`, on a connection that lacks it.
+fn after_a_hand_over() -> Rig {
     let mut rig = Rig::new();
-    assert_eq!(rig.request(&["Ps\0select 1\0\0\0", "S"]), "CPS");
-    assert_eq!(rig.respond(&["3", "1", "ZI"]), ("1Z".into(), Phase::Done));
-    let mut rig = Rig {
+    assert_eq!(rig.request(&["Ps\0select $1\0\0\0", "S"]), "CPDS");
+    let responses = ["3", "1", "t\0\x01\0\0\0\x17", &row_of('a'), "ZI"];
+    assert_eq!(rig.respond(&responses), ("1Z".into(), Phase::Done));
+    Rig {
         session: rig.session,
         ..Rig::new()
-    };
-    assert_eq!(rig.request(&["B\0s\0", "E", "B\0s\0", "E", "S"]), "CPBEBES");
-    assert_eq!(
-        rig.respond(&["3", "1", "2", "C", "2", "C", "ZT"]).0,
-        "2C2CZ"
-    );
+    }
+}
+
+#[test]
+fn a_statement_is_prepared_again_on_another_connection_unseen() {
+    let mut rig = after_a_hand_over();
+    rig.step(&["B\0s\0", "E", "B\0s\0", "E", "S"], &[]).unwrap();
+    assert!(text(&rig.server.output).contains("select $1\0\0\x01\0\0\0\x17"));
+    assert_eq!(rig.request(&[]), "CPDH");
+    assert_eq!(rig.respond(&["3", "1", "t", &row_of('a')]).0, "");
+    assert_eq!(rig.request(&[]), "BEBES");
+    assert_eq!(rig.respond(&["2", "C", "2", "C", "ZT"]).0, "2C2CZ");
     assert_eq!(rig.request(&["B\0s\0", "E", "S"]), "BES");
+}
+
+#[test]
+fn a_statement_whose_columns_have_changed_fails_each_time_and_does_not_run() {
+    let mut rig = after_a_hand_over();
+    for _ in 0..2 {
+        assert_eq!(rig.request(&["B\0s\0", "E", "S"]), "CPDH");
+        rig.respond(&["3", "1", "t", &row_of('b')]);
+        assert_eq!(rig.request(&[]), "DES");
+        rig.step(&[], &["EC26000\0", "ZE"]).unwrap();
+        assert!(text(&rig.client.output).contains("C0A000"));
+        assert_eq!(tags(&mut rig.client.output), "EZ");
+    }
+}
+
+#[test]
+fn no_message_waits_for_a_check_that_the_server_skips() {
+    let mut rig = after_a_hand_over();
+    assert_eq!(rig.request(&["E", "S", "E", "B\0s\0", "S"]), "ESECPDH");
+    // The error of an earlier batch does not concern the check.
+    rig.respond(&["E"]);
+    rig.respond(&["ZE"]);
+    assert_eq!(rig.request(&[]), "");
+    rig.respond(&["E"]);
+    assert_eq!(rig.request(&[]), "BS");
+    rig.respond(&["ZE"]);
+    assert_eq!(rig.request(&["B\0s\0"]), "CPDH");
 }
 
 #[test]
 fn only_one_batch_follows_a_reset_that_may_still_fail() {
     let mut rig = Rig::new();
-    Attached {
-        session: &mut rig.session,
-        server: &mut rig.state,
-        progress: &mut rig.progress,
-    }
-    .begin(false, &mut rig.server.output);
+    rig.begin(false);
     assert_eq!(rig.request(&["S", "Qselect 1\0"]), "PBES");
     assert_eq!(rig.respond(&["1", "2", "CDISCARD ALL\0"]).0, "");
     assert_eq!(rig.request(&[]), "Q");
 }
 
 #[test]
-fn only_a_changed_report_or_a_server_without_reports_is_inspected() {
+fn only_a_changed_report_is_inspected_and_a_server_without_reports_pins() {
     for (report, phase) in [
         ("0 0 0 1 7", Phase::Done),
         ("9 0 0 0 -", Phase::Running),
@@ -119,9 +164,9 @@ fn only_a_changed_report_or_a_server_without_reports_is_inspected() {
     }
     let mut rig = Rig::new();
     rig.state.report = None;
+    rig.begin(true);
     rig.request(&["Qselect f()\0"]);
-    rig.respond(&["C", "ZI"]);
-    assert_eq!(rig.request(&[]), "Q");
+    assert_eq!(rig.respond(&["C", "ZI"]).1, Phase::Pinned);
 }
 
 #[test]
@@ -162,32 +207,6 @@ fn a_lost_statement_that_may_commit_has_an_unknown_outcome() {
 }
 
 #[test]
-fn only_lasting_state_is_inspected() {
-    for (sql, adds_state, custom) in [
-        ("select temp from t where a in (1) -- set x = 1", false, ""),
-        ("update t set a = 1", false, ""),
-        ("SET LOCAL app.user = 1", false, ""),
-        ("select set_config($1, f($2), true)", false, ""),
-        ("select set_config('App.Id', $1, false)", true, "app.id"),
-        ("select 1; set session \"app\".id to 1", true, "app.id"),
-        ("set local.id = 1", true, "local.id"),
-        ("do $$ begin set app.id = 1; end $$", true, "app.id"),
-        ("select 1 into temp t", true, ""),
-    ] {
-        let effects = Effects::of(sql.as_bytes());
-        assert_eq!(
-            (
-                effects.adds_state,
-                effects.custom_settings.concat().as_str(),
-                effects.pin
-            ),
-            (adds_state, custom, None),
-            "{sql}"
-        );
-    }
-}
-
-#[test]
 fn scram_accepts_only_the_password() {
     let keys = Keys::default();
     let mut client = ScramSha256::new("pa\u{aa}ss".as_bytes(), ChannelBinding::unrequested());
@@ -205,7 +224,7 @@ proptest! {
     #[test]
     fn any_conversation_yields_whole_messages_or_an_error(turns in vec((
         r#"[QPBDCSFEHdcf](S?s?\x00){0,2}(set |do |deallocate |all|s|set_config|é|[-'"$*/(),.;\\e]){0,10}\x00?"#,
-        proptest::option::of("[123GES]|Z[IT]|CDEALLOCATE( ALL)?\x00|D[\x00-\x02]{0,12}"),
+        proptest::option::of("[123GEStTn]|Z[IT]|CDEALLOCATE( ALL)?\x00|D[\x00-\x02]{0,12}"),
     ), 0..12)) {
         let mut rig = Rig::new();
         for (request, response) in &turns {
@@ -213,6 +232,28 @@ proptest! {
             tags(&mut rig.server.output);
             tags(&mut rig.client.output);
             prop_assert!(phase != Phase::Done || rig.progress.due.is_empty());
+        }
+    }
+
+    #[test]
+    fn any_bytes_are_read_or_refused(bytes in vec(prop_oneof![0_u8..6, b'0'..=b'9', any::<u8>()], 0..64)) {
+        if let Ok(Some(message)) = peek(&bytes, 48) {
+            prop_assert!(bytes.starts_with(message.whole) && message.whole.ends_with(message.body));
+        }
+        prop_assert!(result_columns(&bytes).map_or(true, |columns| columns.len() <= bytes.len()));
+        prop_assert!(Defaults::default().add(&bytes).is_err() || columns::<4>(&bytes).is_ok());
+        prop_assert!(server_error(&bytes).to_string().chars().count() <= bytes.len());
+        let report = [b"quorate.session\0", &bytes[..], b"\0"].concat();
+        prop_assert!(Report::parse(&report).is_none() || bytes.iter().filter(|byte| **byte == b' ').count() >= 4);
+    }
+
+    #[test]
+    fn no_made_up_scram_message_logs_in(
+        first in "[nyp],,?(n=[a-z]{0,3},)?r=[ -~]{0,8}",
+        last in "(c=(biws|eSws|[ -~]{0,4}),)?(r=[ -~]{0,8},)?(p=[A-Za-z0-9+/]{0,43}=?)?",
+    ) {
+        if let Ok(exchange) = Exchange::begin(&Keys::default(), &first) {
+            prop_assert_eq!(exchange.finish(&[0; 32], &last), None);
         }
     }
 

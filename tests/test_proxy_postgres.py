@@ -1,0 +1,79 @@
+"""State that a PostgreSQL server's process keeps, and that must not pass between a proxy's clients."""
+
+import os
+import struct
+
+import pytest
+from psycopg.pq import DiagnosticField
+
+from harness.matrix import ENGINES, open_site
+from harness.proxies import Proxy, pool_of, value
+
+pytestmark = [pytest.mark.rotates("runs on two versions"), pytest.mark.takes_turns("site")]
+
+# Version 16 changed how a server keeps its settings.
+SERIES = ("postgres-15", "postgres-18")
+
+
+@pytest.fixture(scope="module", params=[engine for engine in ENGINES if str(engine) in SERIES], ids=str)
+def site(request, make_region):
+    site = open_site(make_region, request.param)
+    site.rds.ask_create("shop", Engine="postgres", EngineVersion=site.version)
+    site.shop = site.database("shop")
+    yield site
+    site.region.stop()
+
+
+@pytest.fixture
+def proxy(site):
+    """It has one connection."""
+    made = Proxy(f"proxy-{os.urandom(4).hex()}", site.shop, pool=pool_of(site.shop, 1))
+    yield made
+    made.delete()
+
+
+def test_a_custom_setting_of_one_client_does_not_exist_for_another(proxy):
+    read = "select current_setting('shop.tenant', true)"
+    with proxy.database.connect() as tenant:
+        # More clients than a connection may remove settings for.
+        for _ in range(300):
+            tenant.execute("select set_config('shop.tenant', 'a', true)")
+            assert proxy.database.one(read) is None
+            assert value(tenant, read) == ""
+
+
+def test_a_client_that_would_get_a_custom_setting_after_its_login_gets_an_error(proxy):
+    name = "pg_trgm.similarity_threshold"
+    with proxy.database.connect() as early:
+        proxy.direct.ask(f"create extension pg_trgm; select show_limit(); alter database shop set {name} = 0.5")
+        assert proxy.database.one(f"show {name}") == "0.5"
+        with proxy.fails(f"{name} was added"):
+            early.execute("select 1")
+    proxy.direct.ask("select show_limit(); alter database shop reset all")
+
+
+def test_a_prepared_statement_never_gives_columns_of_another_type(proxy):
+    proxy.direct.ask("create table retyped as select 1 as n, 1 as k")
+    with proxy.database.connect() as one, proxy.direct.connect() as twin:
+        ends = [it.pgconn for it in (one, twin)]
+
+        def outcomes(name):
+            proxy.database.ask("select 1")
+            results = [end.exec_prepared(name, [struct.pack(">i", 1)], [1], 1) for end in ends]
+            return [it.get_value(0, 0) if it.ntuples else it.error_field(DiagnosticField.SQLSTATE) for it in results]
+
+        for end in ends:
+            end.prepare(b"kept", b"select true from retyped where n = $1")
+            end.prepare(b"changed", b"select n from retyped where k = $1")
+        assert outcomes(b"changed") == 2 * [struct.pack(">i", 1)]
+        proxy.direct.ask("alter table retyped alter n type real")
+        assert outcomes(b"changed") == outcomes(b"changed") == 2 * [b"0A000"]
+        assert outcomes(b"kept") == 2 * [b"\x01"]
+
+
+def test_a_function_of_an_extension_that_keeps_state_pins(proxy):
+    proxy.direct.ask("create extension isn")
+    with proxy.database.connect() as one:
+        one.execute("select isn_weak(true)")
+        assert value(one, "select isn_weak()")
+    assert not proxy.database.one("select isn_weak()")
