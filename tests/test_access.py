@@ -6,7 +6,7 @@ import re
 import pytest
 from botocore import xform_name
 
-from harness.access import User, allow, arn, denied, deny, limited
+from harness.access import User, allow, arn, denied, deny, limited, policy
 from harness.aurora import Clusters
 from harness.aws import MASTER, PASSWORD, client, error_of
 from harness.browser import ask, session
@@ -228,6 +228,39 @@ def test_an_experiment_does_nothing_that_its_caller_may_not(region):
         made = client(region, "fis").create_experiment_template(**foreign)["experimentTemplate"]["id"]
         assert "rds:RebootDBInstance" in denied(api.start_experiment, experimentTemplateId=made)
         assert "rds:RebootDBInstance" in denied(api.update_experiment_template, id=own, targets=foreign["targets"])
+
+
+def test_an_experiments_role_spares_its_caller_the_rights_that_the_role_has(region):
+    def template(name):
+        reboot = {"actionId": "aws:rds:reboot-db-instances", "targets": {"DBInstances": "it"}}
+        chosen = target("aws:rds:db", resourceArns=[arn("rds", f"db:{name}")])
+        return {**TEMPLATE, "roleArn": role, "actions": {"reboot": reboot}, "targets": {"it": chosen}}
+
+    iam, named = client(region, "iam"), {"RoleName": "faults"}
+    trust = policy(allow("sts:AssumeRole", None, Principal={"Service": "fis.amazonaws.com"}))
+    tags = [{"Key": "use", "Value": "drills"}]
+    role = iam.create_role(**named, AssumeRolePolicyDocument=trust, Tags=tags)["Role"]["Arn"]
+    may_reboot = policy(allow("rds:RebootDBInstance", arn("rds", "db:mine")))
+    iam.put_role_policy(**named, PolicyName="own", PolicyDocument=may_reboot)
+    for_drills = {"StringEquals": {"aws:ResourceTag/use": "drills"}}
+    api = User(region, allow("fis:*"), allow("iam:PassRole", "*", for_drills)).api("fis")
+    made = api.create_experiment_template(**template("mine"))["experimentTemplate"]["id"]
+    api.start_experiment(experimentTemplateId=made)
+    assert "rds:RebootDBInstance" in denied(api.create_experiment_template, **template("prod"))
+
+
+def test_a_new_resource_has_the_requests_tags_as_its_own(region):
+    of_team = {"StringEquals": {"aws:ResourceTag/team": "shop"}}
+    user = User(region, allow("secretsmanager:* rds:*", "*", of_team))
+    subnets = {"DBSubnetGroupName": "tagged", "DBSubnetGroupDescription": "some", "SubnetIds": ["subnet-a", "subnet-b"]}
+    creations = [
+        (user.api("secretsmanager").create_secret, {"Name": "tagged"}),
+        (user.api("rds").create_db_subnet_group, subnets),
+    ]
+    for create, asked in creations:
+        denied(create, **asked)
+        denied(create, **asked, Tags=[{"Key": "team", "Value": "other"}])
+        create(**asked, Tags=[{"Key": "team", "Value": "shop"}])
 
 
 def test_scaling_needs_the_right_to_scale_by_hand(region):

@@ -71,6 +71,17 @@ def test_a_limited_key_logs_in_only_as_the_user_that_its_policy_names(region, rd
     assert f"rds-db:connect on resource: {users}/jane" in records[0]["errorMessage"]
 
 
+def test_the_instances_tags_decide_on_a_login(region, rds, shop):
+    rds.api.add_tags_to_resource(ResourceName=arn("rds", "db:shop"), Tags=[{"Key": "team", "Value": "shop"}])
+    other, own = (
+        User(region, allow("rds-db:connect", "*", {"StringEquals": {"aws:ResourceTag/team": team}}))
+        for team in ("other", "shop")
+    )
+    token = token_for(own.api("rds"), shop, "jane")
+    until(lambda: shop.one("select 1", user="jane", password=token), 10, "the node knows the key", quiet=shop.ERRORS)
+    refused(shop, "jane", token_for(other.api("rds"), shop, "jane"))
+
+
 def test_the_command_line_makes_tokens_too(region, shop):
     asked = ["--hostname", shop.host, "--port", str(shop.port), "--username", "jane"]
     made = command_line(region, "rds", "generate-db-auth-token", *asked)

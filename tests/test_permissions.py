@@ -1,4 +1,4 @@
-"""A Deny holds on every route: the seeded check of docs/design/generated-checks.md, its generator and its checker."""
+"""A Deny holds on every route, and AWS's least policy suffices: the seeded check of docs/design/generated-checks.md."""
 
 from dataclasses import replace
 from random import Random
@@ -6,14 +6,18 @@ from random import Random
 import pytest
 from botocore.validate import validate_parameters
 
+from harness import access
 from harness.models import model
-from permissions import slots
+from harness.poll import until
+from permissions import facts, slots
 from permissions.calls import EAST, MINE, REGIONS, THEIRS, WEST, Call, Ref, Trait, marker, substitute
 from permissions.cells import ATTRIBUTE, PARTITION
 from permissions.checker import Breach, Step, breach_of, check_state
 from permissions.denies import DENIES, ByArn, ByAttribute, ByKey, ByLeadingKey, ByRegion, ByTag, Expect, draw_deny
+from permissions.least import least_policy
 from permissions.operations import offered, words
 from permissions.player import Player
+from permissions.reference import ACTIONS, KEYS
 from permissions.workload import draw_seed, drawer
 from permissions.world import World, settings
 
@@ -129,11 +133,69 @@ def test_the_checker_names_a_change_and_the_call_that_made_it():
     assert (finding.breach, finding.lines) == (Breach.CHANGED, (accepted, "# /Tags/1: None became 'two'"))
 
 
+@needs_no_region
+def test_the_reference_has_every_operation():
+    """After a new operation, run scripts/authorization_reference.py."""
+    for service, operation in offered():
+        needed, _ = least_policy(drawer(service, operation)(Random(1), MINE), [])
+        assert needed
+
+
+@needs_no_region
+def test_a_least_policy_names_only_the_calls_resources_of_each_type():
+    source = access.arn("rds", "db:shop")
+    call = Call("rds", "CreateDBSnapshot", EAST, {"Tags": []})
+    needed, _ = least_policy(call, [source, access.arn("kms", "key/some")])
+    assert {action: statement["Resource"] for action, statement in needed.items()} == {
+        "rds:CreateDBSnapshot": [source, "arn:*:rds:*:*:snapshot:*"],
+        "rds:AddTagsToResource": "*",
+    }
+
+
 @pytest.fixture(scope="module")
 def player(make_region):
-    region = make_region(REGIONS, **settings())
+    region = make_region(REGIONS, wrapper=facts.LOGGING, **settings())
     region.start()
     return Player(World(region))
+
+
+@pytest.mark.timeout(900)
+def test_each_fact_of_the_reference_holds_or_is_listed_as_missing(player):
+    unlisted, stale = facts.compare(facts.supplied(player.world))
+    assert not unlisted, "\n".join(["These facts do not hold:", *unlisted])
+    assert not stale, "\n".join(["These are listed as missing, and are not:", *stale])
+
+
+def test_each_key_of_the_reference_is_in_the_manual_and_a_missing_one_gets_a_warning(player):
+    region, iam = player.world.region, player.world.admin.client("iam", EAST)
+    supplied, missing = facts.keys_in_manual("Condition keys"), facts.keys_in_manual("Missing condition keys")
+    of_actions = {key for entry in ACTIONS.values() for key in entry["keys"]}
+    # Lambda's other operations are forwarded, so none of their keys is known to be missing.
+    of_services = {key for service, keys in KEYS.items() for key in keys if service != "lambda"}
+    assert (of_actions | of_services) - supplied - missing == set()
+    assert not supplied & missing
+
+    iam.create_group(GroupName="warned")
+    for number, key in enumerate(names := sorted(supplied | missing)):
+        document = access.policy(access.deny("*", "*", {"Null": {key + "own" * key.endswith(("/", ":")): "false"}}))
+        iam.put_group_policy(GroupName="warned", PolicyName=f"key-{number}", PolicyDocument=document)
+        iam.delete_group_policy(GroupName="warned", PolicyName=f"key-{number}")
+    events = region.json("audit", "--resource", "warned", "--limit", "1000")["Records"]
+    warnings = {
+        names[int(it["requestParameters"]["policyName"].removeprefix("key-"))]: warning
+        for it in events
+        if (warning := it.get("additionalEventData", {}).get("policyWarning"))
+    }
+    assert warnings.keys() == missing
+    assert "aws:sourcevpce in statement 1" in warnings["aws:SourceVpce"]
+    until(lambda: "aws:sourcevpce in statement 1" in region.log.read_text(), 10, "the log has the warning")
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("seed", SEEDS)
+def test_the_least_policy_suffices_and_nothing_less_does(player, seed):
+    findings = player.play_least(seed)
+    assert not findings, "\n".join([f"seed {seed}", *map(str, findings)])
 
 
 @pytest.mark.timeout(600)

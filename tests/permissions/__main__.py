@@ -55,7 +55,8 @@ def play(region, seeds, coverage, asked):
         player = Player(world, coverage)
         for seed in seeds:
             began = time.monotonic()
-            findings = player.play(seed, print) if asked.trace else player.play(seed)
+            trace = [print] if asked.trace else []
+            findings = player.play(seed, *trace) + player.play_least(seed, *trace)
             if findings:
                 findings += player.changes(patience_s=0)
             elif seed % COMPARE_EVERY == 0 or seed == seeds[-1]:

@@ -22,6 +22,8 @@ class Breach(enum.Enum):
     ACCEPTED = "a call passed the Deny"
     CHANGED = "a denied resource changed"
     REFUSED = "allowed work was refused"
+    TOO_LITTLE = "the least policy did not suffice"
+    UNNEEDED = "a call passed with less than the least policy"
 
 
 @dataclass(frozen=True)

@@ -13,6 +13,8 @@ class Coverage:
         self.calls, self.open_routes = 0, Counter()
         # Sets of operations. `delivered` began a sequence that showed the user's own marker.
         self.succeeded, self.aimed, self.refused, self.delivered = set(), set(), set(), set()
+        # The operations that were called with their least policies.
+        self.least = set()
         # The last error of each operation, by what was expected.
         self.errors = {Expect.SERVICE: {}, Expect.REFUSAL: {}}
 
@@ -48,6 +50,7 @@ class Coverage:
             *self._missing(titles - self.succeeded, Expect.SERVICE),
             f"{len(self.refused)} of {len(self.aimed)} that aimed at a denied resource were refused. These were not:",
             *self._missing(self.aimed - self.refused, Expect.REFUSAL),
+            f"{len(self.least)} operations were called with their least policies",
             f"These aimed at none: {' '.join(sorted(titles - self.aimed))}",
             f"These led to the user's own marker: {' '.join(sorted(self.delivered))}",
         ]

@@ -20,9 +20,8 @@ def key(site):
     tags = [{"TagKey": name, "TagValue": value} for name, value in site.tag_map.items()]
     made = api.create_key(Policy=document, Tags=tags)["KeyMetadata"]
     api.create_alias(AliasName=alias, TargetKeyId=made["Arn"])
-    grant = api.create_grant(
-        KeyId=made["Arn"], GranteePrincipal=ROLE, RetiringPrincipal=ROOT["AWS"], Operations=["Encrypt"]
-    )
+    granted = {"Operations": ["Encrypt"], "Constraints": {"EncryptionContextSubset": {"some": "some"}}}
+    grant = api.create_grant(KeyId=made["Arn"], GranteePrincipal=ROLE, RetiringPrincipal=ROOT["AWS"], **granted)
     return {
         "arn": made["Arn"],
         "id": made["KeyId"],

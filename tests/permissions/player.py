@@ -8,11 +8,12 @@ from harness.poll import Late, until
 from .calls import SPARE, Fresh, Ref, substitute, symbols
 from .checker import check_sequence, check_state
 from .coverage import Coverage
+from .least import LeastCaller
 from .sequels import SEQUELS
 from .site import READY_S
 from .state import is_settled, read_state
 from .sweeper import Sweeper
-from .workload import draw_seed
+from .workload import draw_least, draw_seed
 
 SETTLE_S = 60
 
@@ -74,6 +75,23 @@ class Player:
         self.sweeper.sweep()
         self.history += history
         return [finding for steps in history for finding in check_sequence(deny, steps)]
+
+    def play_least(self, seed, trace=lambda step: None):
+        """The findings in a seed's calls with their least policies."""
+        rng, findings = Random(seed), []
+        for call in draw_least(seed):
+            user = LeastCaller(self.world, call)
+            try:
+                steps = Sequence(self, user, rng, call).play()
+            except Exception as error:
+                error.add_note(f"in seed {seed}, at {call}")
+                raise
+            self.coverage.least.add(call.title)
+            findings += user.findings
+            for step in steps:
+                trace(step)
+        self.sweeper.sweep()
+        return findings
 
     def changes(self, patience_s=SETTLE_S):
         """The findings in the denied resources' state. A status may differ for a while after a stall of the machine."""

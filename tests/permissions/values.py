@@ -22,7 +22,7 @@ class Part:
 
 ROOT = {"AWS": f"arn:aws:iam::{ACCOUNT}:root"}
 HARMLESS = policy(allow("dynamodb:DescribeLimits"))
-TRUST = policy(allow("sts:AssumeRole", None, Principal=ROOT))
+TRUST = policy(allow("sts:AssumeRole sts:TagSession", None, Principal=ROOT))
 SUBNETS = ["subnet-a", "subnet-b"]
 TOPIC = f"arn:aws:sns:{EAST}:{ACCOUNT}:pager"
 INERT = {"some": resource("CloudFormation::WaitConditionHandle")}

@@ -7,7 +7,8 @@ from random import Random
 from . import items, nested, requests
 from .calls import MINE, THEIRS, Trait
 from .denies import DENIES, Expect, draw_deny
-from .operations import PAGES, offered
+from .operations import PAGES, members, offered
+from .values import sample
 
 # The services whose calls the console passes on in the SDK's own encoding.
 OF_CONSOLE = ("cloudtrail", "dynamodb", "elasticache", "iam", "rds", "rds-data", "secretsmanager")
@@ -73,3 +74,16 @@ def draw_seed(seed):
             calls.append(theirs)
     rng.shuffle(calls)
     return deny, calls
+
+
+def draw_least(seed):
+    """The calls that a seed makes with their least policies: the user's own, of the seed's share of the operations."""
+    rng, calls = Random(f"least {seed}"), []
+    for service, operation in _share(seed):
+        call = drawer(service, operation)(rng, MINE)
+        is_left_out = Trait.SLOW in call.traits and rng.random() >= SLOW_OPERATIONS_SHARE
+        if service == "console" or Trait.MISDIRECTED in call.traits or is_left_out:
+            continue
+        tags = {name: sample(shape) for name, shape in members(service, operation).items() if name.lower() == "tags"}
+        calls.append(replace(call, arguments=rng.choice([{}, tags]) | call.arguments))
+    return calls

@@ -1,5 +1,6 @@
 """Two regions with the resources of both tenants. It turns symbols into names, and makes the users."""
 
+import functools
 import itertools
 import threading
 from collections import defaultdict
@@ -20,9 +21,13 @@ BYSTANDERS = ("key", "table", "pg", "subgrp", "cache-user", "secret", "alarm", "
 
 
 def settings():
-    """Trial restores would only take processors. Mappings and destinations need an endpoint, which need not answer."""
+    """Trial restores would only take processors. Mappings and destinations need an endpoint, which need not answer.
+
+    Only the strict mode demands all that AWS does. A Deny acts the same in each mode.
+    """
     nowhere = f"http://127.0.0.1:{free_port()}"
-    return {"backup_trial_every_ms": 0, "forward.lambda.url": nowhere, "forward.kinesis.url": nowhere}
+    forwarded = {"forward.lambda.url": nowhere, "forward.kinesis.url": nowhere}
+    return {"backup_trial_every_ms": 0, "policies": "strict", **forwarded}
 
 
 class World:
@@ -74,11 +79,33 @@ class World:
     def user(self, deny):
         """The caller who may do everything but for this Deny."""
         if deny not in self._users:
+            self._users[deny] = self._new_user(deny.user)
             iam, named = self.admin.client("iam", EAST), {"UserName": deny.user}
-            iam.create_user(**named)
             for number, statement in enumerate([allow("*"), *substitute(deny.statements(), self.spell)]):
                 made = iam.create_policy(PolicyName=f"{deny.user}-{number}", PolicyDocument=policy(statement))
                 iam.attach_user_policy(**named, PolicyArn=made["Policy"]["Arn"])
-            key = iam.create_access_key(**named)["AccessKey"]
-            self._users[deny] = Caller(self.region, key["AccessKeyId"], key["SecretAccessKey"])
         return self._users[deny]
+
+    def limited_user(self, name, statements):
+        """The caller of this name, who from now on has only these statements."""
+        if name not in self._users:
+            self._users[name] = self._new_user(name)
+        document = {"PolicyName": "own", "PolicyDocument": policy(*statements)}
+        self.admin.client("iam", EAST).put_user_policy(UserName=name, **document)
+        return self._users[name]
+
+    @functools.cached_property
+    def proxy_role(self):
+        """A role that may read secrets, so that whoever gives it to a proxy need not."""
+        iam, named = self.admin.client("iam", EAST), {"RoleName": "proxy"}
+        trust = policy(allow("sts:AssumeRole", None, Principal={"Service": "rds.amazonaws.com"}))
+        made = iam.create_role(**named, AssumeRolePolicyDocument=trust)["Role"]
+        document = policy(allow("secretsmanager:GetSecretValue kms:Decrypt"))
+        iam.put_role_policy(**named, PolicyName="own", PolicyDocument=document)
+        return made["Arn"]
+
+    def _new_user(self, name):
+        iam = self.admin.client("iam", EAST)
+        iam.create_user(UserName=name)
+        key = iam.create_access_key(UserName=name)["AccessKey"]
+        return Caller(self.region, key["AccessKeyId"], key["SecretAccessKey"])

@@ -7,7 +7,7 @@ use ipnet::IpNet;
 
 use crate::context::{Facts, Key};
 use crate::document::Malformed;
-use crate::need::{Depth, Unknown};
+use crate::need::Unknown;
 use crate::pattern::{Pattern, glob, glob_arn};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,18 +64,19 @@ impl Condition {
         })
     }
 
-    pub(crate) fn depth(&self) -> Depth {
-        let depths = self.operands.iter().map(|operand| match operand {
-            Operand::Text(it) | Operand::Caseless(it) | Operand::Arn(it) => it.depth(),
-            _ => Depth::Resources,
+    /// The key that it tests, and those of its policy variables.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Key> {
+        let patterns = self.operands.iter().filter_map(|operand| match operand {
+            Operand::Text(it) | Operand::Caseless(it) | Operand::Arn(it) => Some(it),
+            _ => None,
         });
-        depths.fold(self.key.depth(), Depth::max)
+        patterns.flat_map(Pattern::keys).chain([&self.key])
     }
 
     /// Evaluates the condition. If a value is unknown it fails safe: the condition holds in a Deny, and not in an Allow.
     pub(crate) fn holds(&self, facts: &Facts<'_>, denies: bool) -> bool {
         if self.key.is_unknown_in(facts.need)
-            || (facts.need.unknown >= Unknown::Keys && self.depth() > Depth::Resources)
+            || (facts.need.unknown >= Unknown::Keys && self.keys().any(Key::is_of_request))
         {
             return denies;
         }

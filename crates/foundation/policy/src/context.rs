@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use crate::document::Malformed;
 use crate::keys::OF_SERVICES;
+use crate::missing_keys::MISSING;
 use crate::need::{Depth, Need, Unknown};
 use crate::permissions::{Circumstances, Permissions, Principal};
 
@@ -48,15 +49,8 @@ const GLOBAL: &[(Source, &[&str])] = &[
     (Source::UserName, &["username"]),
     (Source::ViaService, &["ViaAWSService"]),
     (Source::Caller, &["MultiFactorAuthPresent", "PrincipalTag/", "SourceIdentity", "TokenIssueTime"]),
-    // Quorate has no VPC endpoints, organizations or MFA devices. These keys have values only in a policy simulation, and those
-    // of a service in a role's trust policy.
-    (Source::Caller, &[
-        "FederatedProvider", "MultiFactorAuthAge", "PrincipalOrgID", "PrincipalOrgPaths", "PrincipalServiceName",
-        "PrincipalServiceNamesList", "ResourceOrgID", "ResourceOrgPaths", "SourceAccount", "SourceArn",
-        "SourceOrgID", "SourceOrgPaths", "SourceOwner", "SourceVpc", "SourceVpcArn", "SourceVpce", "VpcSourceIp",
-        "VpceAccount", "VpceOrgID", "VpceOrgPaths", "Ec2InstanceSourceVpc", "Ec2InstanceSourcePrivateIPv4",
-        "AssumedRoot", "CalledViaAWSMCP", "ChatbotSourceArn", "IsMcpServiceAction", "PrincipalOrgMasterAccountId",
-    ]),
+    // These have values when a service assumes a role.
+    (Source::Caller, &["PrincipalServiceName", "PrincipalServiceNamesList", "SourceAccount", "SourceArn"]),
 ];
 
 /// A condition key of a policy.
@@ -65,11 +59,13 @@ pub(crate) struct Key {
     /// The IAM condition key's name, in lower case.
     name: String,
     source: Source,
+    /// Whether it never has a value, other than in a policy simulation.
+    is_missing: bool,
 }
 
 impl Key {
-    /// Parses a condition key. Rejects keys that Quorate never supplies, since a Deny on one would never apply. Keys of other
-    /// services are accepted.
+    /// Parses a condition key. Rejects a key that AWS does not document for one of Quorate's services, since a Deny with a
+    /// misspelled key would never apply. Keys of other services are accepted.
     pub(crate) fn parse(text: &str) -> Result<Key, Malformed> {
         let name = text.to_ascii_lowercase();
         let unknown = || {
@@ -85,12 +81,17 @@ impl Key {
                     rest == known || (known.ends_with(['/', ':']) && rest.starts_with(&known))
                 })
         };
+        let is_missing = MISSING
+            .iter()
+            .any(|(own, keys)| *own == service && is_among(keys));
         let source = match GLOBAL
             .iter()
             .find(|(_, names)| service == "aws" && is_among(names))
         {
             Some((source, _)) => *source,
             None if name == "kms:calleraccount" => Source::Account,
+            None if is_missing && service == "aws" => Source::Caller,
+            None if is_missing => Source::Request,
             None if OF_SERVICES
                 .iter()
                 .any(|(own, keys)| *own == service && !is_among(keys)) =>
@@ -99,7 +100,16 @@ impl Key {
             }
             None => Source::Request,
         };
-        Ok(Key { name, source })
+        Ok(Key {
+            name,
+            source,
+            is_missing,
+        })
+    }
+
+    /// The key's name, if it never has a value.
+    pub(crate) fn if_missing(&self) -> Option<&str> {
+        self.is_missing.then_some(&self.name)
     }
 
     /// Whether the called service supplies this IAM condition key's values.

@@ -1,9 +1,12 @@
 //! Parses IAM policy documents. An element that Quorate cannot evaluate is rejected, never ignored.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::condition::Condition;
+use crate::context::Key;
 use crate::need::Depth;
 use crate::pattern::{Pattern, wildcards};
 use crate::strict_json;
@@ -104,13 +107,8 @@ impl Policy {
             kind == Kind::Resource || !statements.is_empty(),
             "The policy has no statement.",
         )?;
-        let depths = statements.iter().flat_map(|statement| {
-            let resources = statement.resources.iter().flat_map(|listed| &listed.items);
-            resources
-                .map(Pattern::depth)
-                .chain(statement.conditions.iter().map(Condition::depth))
-        });
-        let depth = depths.max().unwrap_or_default();
+        let keys = statements.iter().flat_map(Statement::keys);
+        let depth = keys.map(Key::depth).max().unwrap_or_default();
         Ok(Policy {
             text: text.to_owned(),
             kind,
@@ -148,6 +146,26 @@ impl Policy {
     pub fn depth(&self) -> Depth {
         self.depth
     }
+
+    /// A warning if the policy names condition keys that never have a value, since a Deny that needs one does not hold.
+    #[must_use]
+    pub fn warning(&self) -> Option<String> {
+        // A statement for other kinds of principal, such as a federated user, applies to no caller anyway.
+        let applies = |statement: &&Statement| {
+            let principals = statement.principals.as_ref();
+            self.kind == Kind::Trust
+                || principals.is_none_or(|listed| listed.is_negated || !listed.items.is_empty())
+        };
+        let statements = self.statements.iter().filter(applies);
+        let uses = statements.flat_map(|statement| {
+            let missing = statement.keys().filter_map(Key::if_missing);
+            missing.map(|key| format!("{key} in statement {}", statement.label))
+        });
+        let uses = Vec::from_iter(BTreeSet::from_iter(uses)).join(", ");
+        (!uses.is_empty()).then(|| {
+            format!("These condition keys never have a value in Quorate, so their statements may not act as at AWS: {uses}")
+        })
+    }
 }
 
 impl From<(String, Kind)> for Policy {
@@ -163,6 +181,12 @@ impl From<Policy> for (String, Kind) {
 }
 
 impl Statement {
+    fn keys(&self) -> impl Iterator<Item = &Key> {
+        let resources = self.resources.iter().flat_map(|listed| &listed.items);
+        let of_conditions = self.conditions.iter().flat_map(Condition::keys);
+        resources.flat_map(Pattern::keys).chain(of_conditions)
+    }
+
     fn parse(
         given: &Value,
         number: usize,

@@ -62,6 +62,32 @@ impl Permissions {
         Err(trial.denial(lacking, None))
     }
 
+    /// Evaluates the policies for all permissions of a call.
+    ///
+    /// # Errors
+    /// The first refusal.
+    pub fn evaluate_all(
+        &self,
+        needs: &[Need],
+        circumstances: &Circumstances<'_>,
+    ) -> Result<(), Denial> {
+        let is_spared = |action: &str| {
+            let mut sufficient = needs
+                .iter()
+                .filter(|it| it.demand == Demand::Sufficient && it.action == action);
+            sufficient.any(|it| {
+                self.evaluate(&it.clone().demanding(Demand::Allow), circumstances)
+                    .is_ok()
+            })
+        };
+        needs
+            .iter()
+            .try_for_each(|need| match self.evaluate(need, circumstances) {
+                Err(denial) if denial.statement.is_none() && is_spared(&need.action) => Ok(()),
+                verdict => verdict,
+            })
+    }
+
     /// Whether the caller's own policies allow an action on some resource, under some condition.
     #[must_use]
     pub fn could_allow(&self, action: &str) -> bool {

@@ -1,5 +1,4 @@
-//! The condition keys of Quorate's services. A service can name no other, and neither can a policy.
-//! Those of features that are not offered are always absent.
+//! The condition keys that Quorate's services supply. A service can name no other.
 
 /// A condition key, as in `rds:MultiAz`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +33,7 @@ keys! {
     }
     cloudtrail = "cloudtrail" {}
     cloudwatch = "cloudwatch" {
-        AlarmActions HasAccessGrant
+        AlarmActions AlarmTagsPropagationEnabled
         [Namespace: ConditionKey = "namespace"]
     }
     dynamodb = "dynamodb" {
@@ -43,49 +42,40 @@ keys! {
     }
     elasticache = "elasticache" {
         AtRestEncryptionEnabled AuthTokenEnabled AutomaticFailoverEnabled CacheNodeType CacheParameterGroupName
-        DataStorageUnit EngineType EngineVersion KmsKeyId MaximumDataStorage MaximumECPUPerSecond MinimumDataStorage
-        MinimumECPUPerSecond MultiAZEnabled NumNodeGroups ReplicasPerNodeGroup SnapshotRetentionLimit
-        TransitEncryptionEnabled UserAuthenticationMode ClusterModeEnabled
+        ClusterModeEnabled ConnectionType DataStorageUnit Durability EngineType EngineVersion KmsKeyId
+        MaximumDataStorage MaximumECPUPerSecond MinimumDataStorage MinimumECPUPerSecond MultiAZEnabled NumNodeGroups
+        ReplicasPerNodeGroup SnapshotRetentionLimit TransitEncryptionEnabled UserAuthenticationMode
     }
     fis = "fis" {}
     iam = "iam" {
-        AssociatedResourceArn AWSServiceName OrganizationsPolicyId PassedToService PermissionsBoundary PolicyARN
-        RoleTemplateARN ServiceSpecificCredentialAgeDays ServiceSpecificCredentialServiceName
+        PassedToService PermissionsBoundary PolicyARN
         [ResourceTag: KeyPrefix = "ResourceTag/"]
     }
     kms = "kms" {
-        CallerAccount EncryptionContextKeys GrantIsForAWSResource ViaService BypassPolicyLockoutSafetyCheck
-        CustomerMasterKeySpec CustomerMasterKeyUsage EncryptionAlgorithm GrantConstraintType GranteePrincipal
-        GrantOperations KeyOrigin KeySpec KeyUsage MultiRegion RequestAlias ResourceAliases RetiringPrincipal
-        RotationPeriodInDays ScheduleKeyDeletionPendingWindowInDays DataKeyPairSpec ExpirationModel MacAlgorithm
-        MessageType MultiRegionKeyType PrimaryRegion ReplicaRegion SigningAlgorithm ValidTo WrappingAlgorithm
-        WrappingKeySpec
-        GrantConstraintSourceArn
+        BypassPolicyLockoutSafetyCheck CallerAccount CustomerMasterKeySpec CustomerMasterKeyUsage EncryptionAlgorithm
+        EncryptionContextKeys GrantConstraintType GranteePrincipal GrantIsForAWSResource GrantOperations KeyOrigin
+        KeySpec KeyUsage MultiRegion PolicyName ReEncryptOnSameKey RequestAlias ResourceAliases RetiringPrincipal
+        RotationPeriodInDays ScheduleKeyDeletionPendingWindowInDays ViaService
         [EncryptionContext: KeyPrefix = "EncryptionContext:"]
-        [RecipientAttestation: KeyPrefix = "RecipientAttestation:"]
     }
     quorate = "quorate" {}
     pi = "pi" { Dimensions }
     rds = "rds" {
-        DatabaseClass DatabaseEngine DatabaseName ManageMasterUserPassword MultiAz Piops PubliclyAccessible
-        StorageEncrypted StorageSize Vpc EndpointType
+        BackupTarget CopyOptionGroup DatabaseClass DatabaseEngine DatabaseName EndpointType ManageMasterUserPassword
+        MultiAz Piops PubliclyAccessible StorageEncrypted StorageSize TagsFromRequest Vpc VpcNetworkingEnabled
         [ClusterPgTag: KeyPrefix = "cluster-pg-tag/"] [ClusterSnapshotTag: KeyPrefix = "cluster-snapshot-tag/"]
         [ClusterTag: KeyPrefix = "cluster-tag/"] [DbTag: KeyPrefix = "db-tag/"] [EsTag: KeyPrefix = "es-tag/"]
         [OgTag: KeyPrefix = "og-tag/"] [PgTag: KeyPrefix = "pg-tag/"] [ReqTag: KeyPrefix = "req-tag/"]
         [SnapshotTag: KeyPrefix = "snapshot-tag/"] [SubgrpTag: KeyPrefix = "subgrp-tag/"]
-        [RiTag: KeyPrefix = "ri-tag/"] [SecgrpTag: KeyPrefix = "secgrp-tag/"]
     }
     rds_data = "rds-data" {}
     rds_db = "rds-db" {}
     secretsmanager = "secretsmanager" {
-        Description ForceDeleteWithoutRecovery KmsKeyId Name RecoveryWindowInDays SecretId VersionId VersionStage
-        [ResourceAllowRotationLambdaArn: ConditionKey = "resource/AllowRotationLambdaArn"]
+        Description ForceDeleteWithoutRecovery KmsKeyArn KmsKeyId ModifyRotationRules Name RecoveryWindowInDays
+        RotateImmediately SecretId VersionId VersionStage
         [ResourceTag: KeyPrefix = "ResourceTag/"]
     }
-    sts = "sts" {
-        AWSServiceName ExternalId RoleSessionName SourceIdentity TransitiveTagKeys IdentityTokenAudience
-        RequestContextProviders
-    }
+    sts = "sts" { ExternalId RoleSessionName SourceIdentity TransitiveTagKeys }
 }
 
 /// The keys that Quorate supplies of a service whose other operations are forwarded. A policy may name any other key of it.

@@ -9,6 +9,7 @@ mod denial;
 mod document;
 mod evaluate;
 pub mod keys;
+mod missing_keys;
 mod need;
 mod pattern;
 mod permissions;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::document::Policy;
+use crate::document::{Kind, Policy};
 use crate::keys::{ConditionKey, KeyPrefix, aws};
 
 /// The parts of a call's IAM request context whose values are unknown, because the service cannot supply them.
@@ -32,6 +32,9 @@ pub enum Demand {
     AllowIfStrict,
     /// No Allow is required, as at AWS. Only a Deny refuses.
     NoDeny,
+    /// As `NoDeny`, and an Allow spares those of the same action on the call's other resources. AWS asks for this resource, where
+    /// earlier Quorate releases asked for another.
+    Sufficient,
 }
 
 /// The data that must be fetched from the service and region that own a resource, before IAM can evaluate a permission on it.
@@ -100,6 +103,9 @@ pub struct Need {
     /// The role that uses this permission in place of the caller, as at AWS.
     #[serde(skip)]
     pub delegation: Option<Arc<Delegation>>,
+    /// A warning about the policy document that the call brings.
+    #[serde(skip)]
+    pub warning: Option<String>,
     /// The service that makes the call on the caller's behalf, if any: the value of `aws:CalledVia`.
     pub(crate) via: Option<String>,
     pub(crate) unknown: Unknown,
@@ -242,10 +248,47 @@ impl Need {
         })
     }
 
+    /// Gives a resource that the call creates the request's tags, under `aws:ResourceTag` or a service's own prefix, as AWS does. A
+    /// resource of the same name that exists keeps its own.
+    #[must_use]
+    pub fn created_with_request_tags(self, prefix: KeyPrefix) -> Need {
+        if self.keys.iter().any(|(name, _)| name.starts_with(prefix.0)) {
+            return self;
+        }
+        let requested = self.keys.iter().filter_map(|(name, value)| {
+            Some((
+                name.strip_prefix(aws::RequestTag.0)?.to_owned(),
+                value.clone(),
+            ))
+        });
+        let requested = Vec::from_iter(requested);
+        self.tags(prefix, requested)
+    }
+
+    /// Whether the action's verb says that it creates a resource.
+    #[must_use]
+    pub fn is_creation(&self) -> bool {
+        let (_, name) = self.action.split_once(':').unwrap_or_default();
+        ["Copy", "Create", "Import", "RestoreDB"]
+            .iter()
+            .any(|verb| name.starts_with(verb))
+    }
+
     /// Sets the resource's own policy.
     #[must_use]
     pub fn under(self, policy: Option<Arc<Policy>>) -> Need {
         Need { policy, ..self }
+    }
+
+    /// Notes the policy document that the call brings, so that the gateway can warn about it. The call's handler refuses a
+    /// malformed one.
+    #[must_use]
+    pub fn bringing(self, document: Option<&str>, kind: Kind) -> Need {
+        let policy = document.and_then(|text| Policy::parse(text, kind).ok());
+        Need {
+            warning: policy.and_then(|it| it.warning()).or(self.warning),
+            ..self
+        }
     }
 
     /// A copy of this required permission for another action, with the same resource, condition keys and resource policy.

@@ -4,7 +4,6 @@ use std::borrow::Cow;
 
 use crate::context::{Facts, Key};
 use crate::document::Malformed;
-use crate::need::Depth;
 
 /// The internal byte for the wildcard `*`. It never occurs in UTF-8, so the value of a policy variable cannot act as a wildcard.
 const ANY: u8 = 0xff;
@@ -74,12 +73,12 @@ impl Pattern {
         matches!(&self.0[..], [Piece::Fixed(bytes)] if bytes[..] == [ANY])
     }
 
-    pub(crate) fn depth(&self) -> Depth {
-        let depths = self.0.iter().map(|piece| match piece {
-            Piece::Variable(key, _) => key.depth(),
-            Piece::Fixed(_) => Depth::Resources,
-        });
-        depths.max().unwrap_or_default()
+    /// The keys of its policy variables.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Key> {
+        self.0.iter().filter_map(|piece| match piece {
+            Piece::Variable(key, _) => Some(key),
+            Piece::Fixed(_) => None,
+        })
     }
 
     /// Substitutes the pattern's policy variables. None if one has no single value: such a pattern matches nothing.

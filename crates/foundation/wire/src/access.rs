@@ -96,10 +96,13 @@ pub fn unavailable(why: impl ToString) -> FrontDoorError {
     }
 }
 
+/// The action of [`pass_role`].
+pub const PASS_ROLE: &str = "iam:PassRole";
+
 /// The permission to pass a role to a service, such as `rds`.
 #[must_use]
 pub fn pass_role(role: &str, service: &str) -> Need {
-    Need::new("iam:PassRole", role).key(
+    Need::new(PASS_ROLE, role).key(
         keys::iam::PassedToService,
         [format!("{service}.amazonaws.com")],
     )
@@ -108,7 +111,10 @@ pub fn pass_role(role: &str, service: &str) -> Need {
 /// The permissions needed by a call that also sets or removes tags, in a service that has `TagResource` and `UntagResource`.
 #[must_use]
 pub fn with_tagging(need: Need, added: &BTreeMap<String, String>, removed: &[String]) -> Vec<Need> {
-    let need = need.request_tags(added).key(keys::aws::TagKeys, removed);
+    let mut need = need.request_tags(added).key(keys::aws::TagKeys, removed);
+    if need.is_creation() {
+        need = need.created_with_request_tags(keys::aws::ResourceTag);
+    }
     let (service, _) = need.action.split_once(':').unwrap_or_default();
     let mut needs = vec![need.clone()];
     needs.extend((!added.is_empty()).then(|| need.for_action(format!("{service}:TagResource"))));

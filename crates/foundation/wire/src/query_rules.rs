@@ -37,9 +37,11 @@ pub fn mentions<'a, Kind: Copy>(
 }
 
 /// Adds the request's tags as condition keys to all required permissions. Tagging at creation also requires `AddTagsToResource`.
+/// `own_prefix` is the service's own key for the tags of the first permission's resource.
 pub fn with_request_tags(
-    mut needs: Vec<Need>,
+    needs: Vec<Need>,
     service: &str,
+    own_prefix: Option<keys::KeyPrefix>,
     action: &Signature,
     params: &Params<'_>,
 ) -> Result<Vec<Need>, InputError> {
@@ -53,14 +55,27 @@ pub fn with_request_tags(
     } else {
         Vec::new()
     };
-    if let Some(own) = needs.first().filter(|_| !tags.is_empty()) {
-        needs.push(own.for_action(format!("{service}:AddTagsToResource")));
-    }
     let pairs = || tags.iter().map(|tag| (&tag.key, &tag.value));
     let tagged = |need: Need| {
         need.request_tags(pairs())
             .tags(keys::rds::ReqTag, pairs().filter(|_| service == "rds"))
             .key(keys::aws::TagKeys, &removed)
     };
-    Ok(needs.into_iter().map(tagged).collect())
+    let mut needs = Vec::from_iter(needs.into_iter().map(tagged));
+    if let Some(own) = needs.first_mut().filter(|_| !tags.is_empty()) {
+        if own.is_creation() {
+            let prefixes = [keys::aws::ResourceTag].into_iter().chain(own_prefix);
+            *own = prefixes.fold(std::mem::take(own), Need::created_with_request_tags);
+        }
+        let tagging = own.for_action(format!("{service}:AddTagsToResource"));
+        if tagging.action == own.action {
+            needs.remove(0);
+        }
+        // The key tells these tags from the ones that a resource inherits, which need no permission here.
+        needs.push(tagging.key(
+            keys::rds::TagsFromRequest,
+            (service == "rds").then_some(true),
+        ));
+    }
+    Ok(needs)
 }

@@ -56,6 +56,7 @@ fn row(event: &Value) -> [String; 7] {
     let result = match event["errorCode"].as_str() {
         Some(code) => code,
         None if remarks["wouldBeDenied"].is_string() => "would be denied",
+        None if remarks["policyWarning"].is_string() => "ok, with a warning",
         None if remarks["forwarded"].is_string() => "forwarded",
         None => "ok",
     };

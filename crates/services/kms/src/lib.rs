@@ -14,4 +14,4 @@ mod needs;
 pub use api::KmsService;
 pub use controller::KeyController;
 pub use lock::{KeyError, Lock, LockCause, bind, require_usable};
-pub use needs::{Via, complete};
+pub use needs::{Via, complete, key_arn};

@@ -29,6 +29,18 @@ pub(crate) fn on_key(
     )
 }
 
+/// The ARN of the key that a request names in any way. A key that this region does not have keeps the request's name.
+///
+/// # Errors
+/// When the catalog's records cannot be read.
+pub fn key_arn(view: &View, name: Option<&str>) -> Result<Option<String>, CatalogError> {
+    let Some(name) = name else { return Ok(None) };
+    let key = find::<KmsKey>(view, name)?;
+    Ok(Some(
+        key.map_or_else(|| name.to_owned(), |it| it.record.arn),
+    ))
+}
+
 /// Adds the KMS key's policy, tags and aliases to a required permission. A key that this region does not have needs no
 /// permission.
 ///

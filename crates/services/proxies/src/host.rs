@@ -117,10 +117,13 @@ impl Host for ProxyHost {
         };
         let id = &setup.proxy.resource_id;
         (site.login_check)(token, &expected, &|account| {
-            vec![Need::new(
-                "rds-db:connect",
-                format!("arn:aws:rds-db:{region}:{account}:dbuser:{id}/{user}"),
-            )]
+            vec![
+                Need::new(
+                    "rds-db:connect",
+                    format!("arn:aws:rds-db:{region}:{account}:dbuser:{id}/{user}"),
+                )
+                .resource_tags(setup.proxy.tags.iter().map(|tag| (&tag.key, &tag.value))),
+            ]
         })
     }
 

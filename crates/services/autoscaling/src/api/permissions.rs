@@ -45,6 +45,12 @@ impl Request<'_> {
             None => Need::new(
                 action,
                 self.arn("application-autoscaling", "scalable-target/*"),
+            )
+            .resource_tags(
+                self.tag_change()?
+                    .added
+                    .iter()
+                    .filter(|_| operation == Op::RegisterScalableTarget),
             ),
         };
         let need = need

@@ -4,7 +4,7 @@ use quorate_control::Stored;
 use quorate_sdk::Client;
 use quorate_templates::value::{fields, is_true, text};
 use quorate_templates::{Change, changes};
-use quorate_wire::access::{Need, keys, pass_role};
+use quorate_wire::access::{Demand, Need, keys, pass_role};
 use quorate_wire::frame::{Refusal, require};
 use quorate_wire::model::Operations;
 use quorate_wire::tags::check_tag_map;
@@ -67,22 +67,24 @@ impl Request<'_> {
     /// The permissions that the request needs. The calls that a stack makes are authorized one by one, later.
     pub(super) fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
         let action = format!("cloudformation:{}", operation.name());
+        let requested = || self.tags().into_iter().flatten();
+        let mut untags = false;
         let own = match (self.find_stack()?, self.input.stack_name.non_empty()) {
-            (Some(stack), _) => Need::new(action, &stack.record.arn).resource_tags(
-                &self
-                    .region
-                    .definition(&stack.record.definition)?
-                    .record
-                    .tags,
-            ),
-            (None, Some(name)) => Need::new(
-                action,
-                self.client.arn("cloudformation", format!("stack/{name}/*")),
-            ),
+            (Some(stack), _) => {
+                let definition = self.region.definition(&stack.record.definition)?;
+                let tags = &definition.record.tags;
+                let is_kept = |key: &String| requested().any(|(other, _)| other == *key);
+                untags = self.tags().is_some() && !tags.keys().all(is_kept);
+                Need::new(action, &stack.record.arn).resource_tags(tags)
+            }
+            (None, Some(name)) => {
+                let arn = self.client.arn("cloudformation", format!("stack/{name}/*"));
+                Need::new(action, arn).resource_tags(requested())
+            }
             (None, None) => Need::new(action, "*"),
         };
         let mut needs = vec![
-            own.request_tags(self.tags().into_iter().flatten())
+            own.request_tags(requested())
                 .key(
                     keys::cloudformation::ChangeSetName,
                     self.input.change_set_name.non_empty(),
@@ -96,6 +98,18 @@ impl Request<'_> {
                     self.input.template_url.non_empty(),
                 ),
         ];
+        let has_tags = requested().next().is_some();
+        let lists = operation == Op::DescribeStacks && self.input.stack_name.non_empty().is_none();
+        for (applies, dependent) in [
+            (has_tags, "TagResource"),
+            (untags, "UntagResource"),
+            (lists, "ListStacks"),
+        ] {
+            if applies {
+                let need = needs[0].for_action(format!("cloudformation:{dependent}"));
+                needs.push(need.demanding(Demand::AllowIfStrict));
+            }
+        }
         needs.extend(
             self.input
                 .role_arn

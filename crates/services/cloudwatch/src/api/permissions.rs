@@ -56,8 +56,17 @@ impl Request<'_> {
                 ]
                 .map(Member::items)
                 .concat();
-                self.tag_change()?
-                    .needs(on(name)?.key(keys::cloudwatch::AlarmActions, actions))
+                let configuration = input.action_configuration.get();
+                let switch = configuration.map(|it| &it["AlarmTagsPropagation"]["Enabled"]);
+                // The Query protocol sends a boolean as text.
+                let propagates = switch.is_some_and(|it| *it == true || *it == "true");
+                let tags = self.tag_change()?;
+                let is_new = self.region.catalog.view().read::<Alarm>(name)?.is_none();
+                let need = on(name)?
+                    .resource_tags(tags.added.iter().filter(|_| is_new))
+                    .key(keys::cloudwatch::AlarmActions, actions)
+                    .key(keys::cloudwatch::AlarmTagsPropagationEnabled, [propagates]);
+                tags.needs(need)
             }
             Op::SetAlarmState | Op::DescribeAlarmHistory => vec![on(name)?],
             Op::DescribeAlarms

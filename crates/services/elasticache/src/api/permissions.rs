@@ -4,7 +4,7 @@ use quorate_base::Arn;
 use quorate_control::{CatalogError, View};
 use quorate_kms::Via;
 use quorate_wire::access::keys::{ConditionKey, elasticache as key};
-use quorate_wire::access::{Depth, Need};
+use quorate_wire::access::{Demand, Depth, Need};
 use quorate_wire::model::Operations;
 use quorate_wire::query_rules::{mentions, with_request_tags};
 
@@ -21,9 +21,12 @@ const RESOURCES_MAX: usize = 101;
 const KEYS: &[(ConditionKey, &str)] = &[
     (key::CacheNodeType, m::CacheNodeType),
     (key::CacheParameterGroupName, m::CacheParameterGroupName),
+    (key::ConnectionType, m::ConnectionType),
+    (key::Durability, m::Durability),
     (key::DataStorageUnit, "CacheUsageLimits.DataStorage.Unit"),
     (key::EngineType, m::Engine),
     (key::EngineVersion, m::EngineVersion),
+    (key::EngineVersion, m::MajorEngineVersion),
     (key::KmsKeyId, m::KmsKeyId),
     (
         key::MaximumDataStorage,
@@ -79,13 +82,16 @@ pub(super) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
     };
     let is_sharded = match (depth, action) {
         (Depth::Keys, Op::CreateReplicationGroup) => Some(asks_for_cluster_mode(context).await?),
+        (_, Op::ModifyReplicationGroup) => {
+            params.text(m::ClusterMode).map(|mode| mode == "enabled")
+        }
         _ => None,
     };
     let mut needs = Vec::new();
     let mut steps = VIA.needs(view, params.text(m::KmsKeyId), Via::ATTACH)?;
     for (used, name) in mentioned {
         let (kind, action) = match used {
-            Use::Plain(kind) | Use::Source(kind) => (kind, action),
+            Use::Plain(kind) | Use::Source(kind) | Use::Further(kind) => (kind, action),
             Use::Creates(kind, other) => (kind, other),
             Use::Bucket => {
                 steps.push(
@@ -104,6 +110,9 @@ pub(super) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
             .unwrap_or((kind.word(), &name));
         let kind = Kind::parse(word).unwrap_or(kind);
         let mut need = on(action, &context.arn(kind.word(), id));
+        if matches!(used, Use::Further(_)) {
+            need = need.demanding(Demand::AllowIfStrict);
+        }
         if let Some(caches) = &caches {
             let tags = tags_of(context, caches, kind, id)?
                 .into_iter()
@@ -125,7 +134,7 @@ pub(super) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
         needs.push(need);
     }
     Ok([
-        with_request_tags(needs, "elasticache", action.signature(), params)?,
+        with_request_tags(needs, "elasticache", None, action.signature(), params)?,
         steps,
     ]
     .concat())
@@ -189,7 +198,11 @@ fn with_keys(context: &Context<'_>, mut need: Need) -> Result<Need> {
         .iter()
         .any(|verb| action.starts_with(verb))
     {
-        return Ok(need);
+        let group = params.text(m::CacheParameterGroupName);
+        return Ok(need.key(
+            key::CacheParameterGroupName,
+            group.map(str::to_ascii_lowercase),
+        ));
     }
     for (key, member) in KEYS {
         let value = params.text(member).map(|text| {

@@ -59,6 +59,8 @@ pub(super) enum Use {
     Source(Kind),
     /// The resource is created as a side effect, which needs permission for this other action.
     Creates(Kind, Op),
+    /// AWS authorizes the action on this resource too, and earlier Quorate releases did not.
+    Further(Kind),
     /// The parameter names an S3 bucket that the action writes to.
     Bucket,
 }
@@ -103,20 +105,22 @@ fn resources(action: Op) -> Rule<Use> {
         Op::DescribeReplicationGroups | Op::ModifyReplicationGroup | Op::ModifyReplicationGroupShardConfiguration
             | Op::IncreaseReplicaCount | Op::DecreaseReplicaCount | Op::TestFailover => vec![(m::ReplicationGroupId, Plain(Group))],
         Op::DeleteReplicationGroup => vec![(m::ReplicationGroupId, Plain(Group)),
-            (m::FinalSnapshotIdentifier, Creates(Snapshot, Op::CreateSnapshot))],
+            (m::FinalSnapshotIdentifier, Creates(Snapshot, Op::CreateSnapshot)), (m::FinalSnapshotIdentifier, Further(Snapshot))],
         Op::ListAllowedNodeTypeModifications => vec![(m::ReplicationGroupId, Plain(Group)), (m::CacheClusterId, Plain(Cluster))],
         Op::CreateCacheCluster => vec![(m::CacheClusterId, Plain(Cluster)), (m::ReplicationGroupId, Plain(Group))],
         Op::DescribeCacheClusters | Op::ModifyCacheCluster | Op::RebootCacheCluster => vec![(m::CacheClusterId, Plain(Cluster))],
         Op::DeleteCacheCluster => vec![(m::CacheClusterId, Plain(Cluster)),
-            (m::FinalSnapshotIdentifier, Creates(Snapshot, Op::CreateSnapshot))],
+            (m::FinalSnapshotIdentifier, Creates(Snapshot, Op::CreateSnapshot)), (m::FinalSnapshotIdentifier, Further(Snapshot))],
         Op::CreateServerlessCache | Op::DescribeServerlessCaches | Op::ModifyServerlessCache
             => vec![(m::ServerlessCacheName, Plain(Serverless))],
         Op::DeleteServerlessCache => vec![(m::ServerlessCacheName, Plain(Serverless)),
-            (m::FinalSnapshotName, Creates(ServerlessSnapshot, Op::CreateServerlessCacheSnapshot))],
+            (m::FinalSnapshotName, Creates(ServerlessSnapshot, Op::CreateServerlessCacheSnapshot)),
+            (m::FinalSnapshotName, Further(ServerlessSnapshot))],
         Op::CreateServerlessCacheSnapshot => vec![(m::ServerlessCacheSnapshotName, Plain(ServerlessSnapshot)),
             (m::ServerlessCacheName, Source(Serverless))],
-        Op::DescribeServerlessCacheSnapshots | Op::DeleteServerlessCacheSnapshot
-            => vec![(m::ServerlessCacheSnapshotName, Plain(ServerlessSnapshot))],
+        Op::DescribeServerlessCacheSnapshots => vec![(m::ServerlessCacheSnapshotName, Plain(ServerlessSnapshot)),
+            (m::ServerlessCacheName, Further(Serverless))],
+        Op::DeleteServerlessCacheSnapshot => vec![(m::ServerlessCacheSnapshotName, Plain(ServerlessSnapshot))],
         Op::ExportServerlessCacheSnapshot => vec![(m::ServerlessCacheSnapshotName, Source(ServerlessSnapshot)),
             (m::S3BucketName, Bucket)],
         Op::CopyServerlessCacheSnapshot => vec![(m::TargetServerlessCacheSnapshotName, Plain(ServerlessSnapshot)),

@@ -1,13 +1,11 @@
 //! The permissions that each operation needs.
 //!
-//! An experiment acts as an administrator, not as its role. So whoever writes or starts a template must hold the permissions for
-//! its faults.
+//! An experiment acts as an administrator, not as its role. So the permissions for its faults are checked when a template is written
+//! or started. The role must hold them, as at AWS, or else the caller.
 
-use quorate_wire::access::Lookup;
+use quorate_wire::access::{Delegation, Lookup, Need, ServiceRole, pass_role};
 use quorate_wire::frame::Refusal;
 use quorate_wire::model::Operations;
-
-use quorate_wire::access::{Need, pass_role};
 
 use crate::api::model::Op;
 use crate::api::request::Request;
@@ -69,7 +67,8 @@ pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
             plan.map(|plan| request.plan(Some(&plan))).transpose()?,
         ),
         Op::StartExperiment => {
-            let experiment = Need::new(&action, request.arn("experiment", "*"));
+            let experiment =
+                Need::new(&action, request.arn("experiment", "*")).resource_tags(&tags.added);
             (
                 [vec![own.request_tags(&tags.added)], tags.needs(experiment)].concat(),
                 plan,
@@ -85,7 +84,13 @@ pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
                 Need::new(&action, request.arn("action", &it.action_id)).request_tags(&tags.added)
             }));
         }
-        needs.extend(faults(request, &plan).await?);
+        let by_role = Delegation::IfAllowed(ServiceRole {
+            role: plan.role_arn.clone(),
+            service: "fis".into(),
+            source: request.arn("experiment", "*"),
+        });
+        let faults = faults(request, &plan).await?.into_iter();
+        needs.extend(faults.map(|need| need.delegated(Some(by_role.clone()))));
     }
     Ok(needs)
 }

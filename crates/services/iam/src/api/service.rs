@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use quorate_wire::access::keys;
+use quorate_wire::access::{Need, PolicyKind, keys};
 use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
 use quorate_wire::model::Operations;
-
-use quorate_wire::access::Need;
 use quorate_wire::service::Side;
 
 use crate::account::Account;
@@ -103,6 +101,18 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
         )
         .key(keys::aws::TagKeys, input.tag_keys.items())
         .request_tags(read_tags(&request.input.tags)?);
+    if creates {
+        need = need
+            .created_with_request_tags(keys::aws::ResourceTag)
+            .created_with_request_tags(keys::iam::ResourceTag);
+    }
+    let of_document = match action {
+        Op::UpdateAssumeRolePolicy => PolicyKind::Trust,
+        _ => PolicyKind::Identity,
+    };
+    need = need
+        .bringing(input.policy_document.text(), of_document)
+        .bringing(input.assume_role_policy_document.text(), PolicyKind::Trust);
     let mut needs = vec![need.clone()];
     if creates && !read_tags(&request.input.tags)?.is_empty() {
         needs.push(need.for_action(format!("iam:Tag{}", request.kind.words().noun)));

@@ -248,6 +248,7 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
         .resource_tags(&role.tags)
         .tags(keys::iam::ResourceTag, &role.tags)
         .request_tags(&session.tags)
+        .bringing(session.policy.as_deref(), PolicyKind::Identity)
         .key(keys::sts::ExternalId, request.input.external_id.non_empty())
         .key(keys::sts::RoleSessionName, &session.name)
         .key(keys::sts::SourceIdentity, &session.source)

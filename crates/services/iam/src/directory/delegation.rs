@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_base::UnixMillis;
 use quorate_policy::{
-    Circumstances, Delegation, Need, Permissions, Policy, Principal, ServiceRole,
+    Circumstances, Delegation, Need, Permissions, Policy, Principal, ServiceRole, keys,
 };
 use quorate_wire::client::{at, text, texts};
 use serde_json::{Value, json};
@@ -66,6 +66,17 @@ impl Directory {
             session.key.clone(),
             session.token(&role.session_secret),
         )))
+    }
+
+    /// Adds the tags of the role that a permission is about, if Quorate has that role.
+    pub(crate) fn with_role_tags(&self, need: Need) -> Result<Need> {
+        let account = self.account()?;
+        Ok(match account.by_arn(Kind::Role, &need.resource) {
+            Ok(role) => need
+                .resource_tags(&role.tags)
+                .tags(keys::iam::ResourceTag, &role.tags),
+            Err(_) => need,
+        })
     }
 
     /// Whether a service's role spares the caller this permission.

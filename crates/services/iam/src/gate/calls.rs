@@ -1,14 +1,15 @@
 //! Authorizes and records calls to Quorate's own services.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use http::header::USER_AGENT;
 use http::{HeaderMap, Response, StatusCode};
-use quorate_wire::access::{Demand, Owners, unavailable};
+use quorate_wire::access::{Demand, Owners, PASS_ROLE, unavailable};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use quorate_base::{Boxed, RegionName, UnixMillis};
 use quorate_cloudtrail::{Class, Event, Trail};
@@ -20,6 +21,7 @@ use quorate_wire::protocol::Protocol;
 use quorate_wire::service::{Call, Service};
 
 use crate::directory::{AccessKey, Directory};
+use crate::gate::policy_warning::PolicyWarning;
 
 /// The size limit of the resources and condition keys of one call. Matching takes the product of this and the policies' size.
 const EVALUATED_BYTES_MAX: usize = 512 << 10;
@@ -160,13 +162,16 @@ impl Gate {
             return service.call(call);
         }
         Box::pin(async move {
-            let needs = match service.needs(&call, permissions.depth()).await {
+            let needs = service.needs(&call, permissions.depth()).await;
+            let warning = PolicyWarning::among(needs.as_deref().unwrap_or_default(), &operation);
+            let needs = match needs {
                 Ok(needs)
                     if self.evaluates(permissions)
                         && needs.iter().any(|need| {
                             need.lookup.is_some()
                                 || need.delegation.is_some()
                                 || need.demand != Demand::Allow
+                                || need.action == PASS_ROLE
                         }) =>
                 {
                     Box::pin(self.complete(&call.region, needs)).await
@@ -196,7 +201,10 @@ impl Gate {
                 None => service.call(call).await,
             };
             if let Some(event) = event {
-                let event = event.answered(answer.status(), answer.headers(), answer.body());
+                let mut event = event.answered(answer.status(), answer.headers(), answer.body());
+                if let Some(warning) = warning.filter(|_| answer.status().is_success()) {
+                    warning.report(&mut event);
+                }
                 Box::pin(self.trail.keep(&event)).await;
             }
             answer
@@ -230,6 +238,9 @@ impl Gate {
                         }),
                 );
                 continue;
+            }
+            if need.action == PASS_ROLE {
+                need = self.directory.with_role_tags(need).map_err(unavailable)?;
             }
             if need.demand == Demand::AllowIfStrict && self.enforcement == Enforcement::Strict {
                 need.demand = Demand::Allow;
@@ -280,6 +291,7 @@ impl Gate {
         let is_recorded = self.records(&case.operation);
         match verdict {
             Err(error) if self.enforces() => {
+                tracing::debug!(request = case.request_id, needs = %case.needs_as_json(), "policies refuse a call");
                 self.trail.note(&case.event().refused(&error));
                 Err(error)
             }
@@ -328,15 +340,22 @@ impl Case<'_> {
         {
             "the request's names and keys are too large to be evaluated"
         } else {
-            let evaluated = needs
-                .iter()
-                .try_for_each(|need| permissions.evaluate(need, &self.circumstances));
+            let evaluated = permissions.evaluate_all(needs, &self.circumstances);
             return evaluated.map_err(|denial| denied(denial.to_string()));
         };
         Err(denied(format!(
             "User: {} is not authorized to perform: {}:{:.128} because {why}",
             permissions.arn, self.service, self.operation.name
         )))
+    }
+
+    /// All permissions that the call needs, where a refusal names only the first. Keys' values are left out: they may be users' data.
+    fn needs_as_json(&self) -> Value {
+        let described = |need: &Need| {
+            let keys = BTreeSet::from_iter(need.keys.iter().map(|(name, _)| name));
+            json!({ "action": need.action, "resource": need.resource, "demand": need.demand, "keys": keys })
+        };
+        self.needs.iter().flatten().map(described).collect()
     }
 
     fn event(&self) -> Event {

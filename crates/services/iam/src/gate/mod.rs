@@ -3,5 +3,6 @@
 mod calls;
 mod forwarded;
 mod logins;
+mod policy_warning;
 
 pub use calls::{Caller, Enforcement, Gate};

@@ -1,14 +1,24 @@
 //! The permissions that each operation needs.
 
-use quorate_wire::access::Need;
-use quorate_wire::access::keys;
+use quorate_wire::access::{Need, PolicyKind, keys};
 use quorate_wire::frame::Refusal;
 use quorate_wire::model::Operations;
 
 use super::encryption::Cipher;
 use super::request::Request;
+use crate::access::{Constraint, Grant};
 use crate::api::model::Op;
 use crate::needs::{on_key, with_context, with_spec};
+
+fn with_constraint(need: Need, grant: &Grant) -> Need {
+    let (kind, context) = match &grant.constraint {
+        Some(Constraint::EncryptionContextEquals(context)) => ("EncryptionContextEquals", context),
+        Some(Constraint::EncryptionContextSubset(context)) => ("EncryptionContextSubset", context),
+        None => return need,
+    };
+    let pairs = context.iter().map(|(name, value)| (&**name, &**value));
+    with_context(need, pairs).key(keys::kms::GrantConstraintType, [kind])
+}
 
 impl Request<'_> {
     pub(super) fn needs(&self) -> Result<Vec<Need>, Refusal> {
@@ -20,14 +30,15 @@ impl Request<'_> {
             Op::CreateKey => {
                 return Ok(self
                     .tag_change()?
-                    .needs(self.with_bypass(with_spec(Need::new(action, "*")))));
+                    .needs(self.with_policy(with_spec(Need::new(action, "*")))));
             }
             Op::CreateAlias | Op::UpdateAlias | Op::DeleteAlias => return self.alias_needs(action),
             Op::ReEncrypt => {
-                return Ok(vec![
-                    self.opening_need("ReEncryptFrom", input.source())?,
-                    self.encryption_need("ReEncryptTo", input.destination())?,
-                ]);
+                let from = self.opening_need("ReEncryptFrom", input.source())?;
+                let to = self.encryption_need("ReEncryptTo", input.destination())?;
+                let is_same = from.resource == to.resource;
+                let keyed = |need: Need| need.key(keys::kms::ReEncryptOnSameKey, [is_same]);
+                return Ok(vec![keyed(from), keyed(to)]);
             }
             Op::Decrypt => self.opening_need(operation, input.cipher())?,
             Op::Encrypt | Op::GenerateDataKey | Op::GenerateDataKeyWithoutPlaintext => {
@@ -35,7 +46,8 @@ impl Request<'_> {
             }
             Op::ListKeys | Op::ListAliases | Op::GenerateRandom => Need::new(action, "*"),
             Op::TagResource | Op::UntagResource => return Ok(self.tag_change()?.needs(own()?)),
-            Op::PutKeyPolicy => self.with_bypass(own()?),
+            Op::PutKeyPolicy => self.with_policy(self.with_policy_name(own()?)),
+            Op::GetKeyPolicy => self.with_policy_name(own()?),
             Op::ScheduleKeyDeletion => own()?.key(
                 keys::kms::ScheduleKeyDeletionPendingWindowInDays,
                 input.pending_window_in_days.cloned().or(Some(30)),
@@ -46,9 +58,12 @@ impl Request<'_> {
             ),
             Op::CreateGrant => self.with_grant(own()?)?,
             Op::RetireGrant => match self.named_grant() {
-                Ok((key, id)) => on_key(self.view(), operation, &key)?.under(Some(
-                    key.record.access.grants[id].retirement(self.call.account.as_str()),
-                )),
+                Ok((key, id)) => {
+                    let grant = &key.record.access.grants[id];
+                    let need = on_key(self.view(), operation, &key)?;
+                    with_constraint(need, grant)
+                        .under(Some(grant.retirement(self.call.account.as_str())))
+                }
                 // If the grant cannot be found, require the operation's usual permission. The handler reports the error after
                 // authorization.
                 Err(_) => own()?,
@@ -62,7 +77,6 @@ impl Request<'_> {
             | Op::GetKeyRotationStatus
             | Op::RotateKeyOnDemand
             | Op::ListKeyRotations
-            | Op::GetKeyPolicy
             | Op::ListKeyPolicies
             | Op::ListResourceTags
             | Op::ListGrants
@@ -111,11 +125,16 @@ impl Request<'_> {
         ))
     }
 
-    fn with_bypass(&self, need: Need) -> Need {
-        need.key(
-            keys::kms::BypassPolicyLockoutSafetyCheck,
-            self.input.bypass_policy_lockout_safety_check.get(),
-        )
+    fn with_policy_name(&self, need: Need) -> Need {
+        need.key(keys::kms::PolicyName, self.input.policy_name.text())
+    }
+
+    fn with_policy(&self, need: Need) -> Need {
+        need.bringing(self.input.policy.text(), PolicyKind::Key)
+            .key(
+                keys::kms::BypassPolicyLockoutSafetyCheck,
+                self.input.bypass_policy_lockout_safety_check.get(),
+            )
     }
 
     fn with_grant(&self, need: Need) -> Result<Need, Refusal> {

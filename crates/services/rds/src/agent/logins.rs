@@ -135,10 +135,13 @@ impl AgentHost {
         (logins.check)(requested.token, &expected, &|account| {
             let id = &ways.resource_id;
             let user = requested.user;
-            vec![Need::new(
-                "rds-db:connect",
-                format!("arn:aws:rds-db:{region}:{account}:dbuser:{id}/{user}"),
-            )]
+            vec![
+                Need::new(
+                    "rds-db:connect",
+                    format!("arn:aws:rds-db:{region}:{account}:dbuser:{id}/{user}"),
+                )
+                .resource_tags(ways.tags.iter().map(|tag| (&tag.key, &tag.value))),
+            ]
         })
     }
 }

@@ -84,6 +84,8 @@ impl Request<'_> {
         let arn = text(&entry, "ARN");
         let own_tags = tags(entry.get("Tags"));
         let reads_current = operation == Op::GetSecretValue && input.version_id.get().is_none();
+        let rotates = operation == Op::RotateSecret;
+        let key_arn = quorate_kms::key_arn(self.catalog.view(), input.kms_key_id.non_empty())?;
         let need = Need::new(action, &arn)
             .resource_tags(&own_tags)
             .tags(keys::secretsmanager::ResourceTag, &own_tags)
@@ -98,6 +100,15 @@ impl Request<'_> {
             .key(keys::secretsmanager::Name, input.name.get())
             .key(keys::secretsmanager::Description, input.description.get())
             .key(keys::secretsmanager::KmsKeyId, input.kms_key_id.get())
+            .key(keys::secretsmanager::KmsKeyArn, key_arn)
+            .key(
+                keys::secretsmanager::ModifyRotationRules,
+                rotates.then(|| input.rotation_rules.get().is_some()),
+            )
+            .key(
+                keys::secretsmanager::RotateImmediately,
+                rotates.then(|| input.rotate_immediately.cloned().unwrap_or(true)),
+            )
             .key(keys::secretsmanager::VersionId, input.version_id.get())
             .key(
                 keys::secretsmanager::RecoveryWindowInDays,
@@ -107,10 +118,12 @@ impl Request<'_> {
                 keys::secretsmanager::ForceDeleteWithoutRecovery,
                 input.force_delete_without_recovery.get(),
             );
-        Ok([
-            self.tag_change()?.needs(need),
-            self.key_needs(operation, &entry)?,
-        ]
-        .concat())
+        let mut own = self.tag_change()?.needs(need);
+        if operation == Op::CreateSecret {
+            let tagged =
+                |need: Need| need.created_with_request_tags(keys::secretsmanager::ResourceTag);
+            own = own.into_iter().map(tagged).collect();
+        }
+        Ok([own, self.key_needs(operation, &entry)?].concat())
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_wire::access::{Demand, Lookup, Need};
+use quorate_wire::access::{Demand, Lookup, Need, PolicyKind};
 use quorate_wire::model::Operations;
 use serde_json::Value;
 
@@ -66,7 +66,18 @@ pub(super) fn needs(
             let stream = iterated_stream(context, text(&body[m::ShardIterator]))?;
             with_item_needs(context, vec![on(context, operation, &stream)])?
         }
+        Op::CreateGlobalTable | Op::DescribeGlobalTable => {
+            let name = own.resource.rsplit('/').next().unwrap_or_default();
+            let arn = format!("arn:aws:dynamodb::{}:global-table/{name}", context.account);
+            let demand = match operation {
+                Op::CreateGlobalTable => Demand::AllowIfStrict,
+                _ => Demand::Sufficient,
+            };
+            let global = Need::new(&own.action, arn).demanding(demand);
+            vec![own, global]
+        }
         Op::TagResource | Op::UntagResource => settings(own, &body),
+        Op::PutResourcePolicy => vec![own.bringing(body[m::Policy].as_str(), PolicyKind::Resource)],
         Op::EnableKinesisStreamingDestination => {
             let mut needs = with_item_needs(context, vec![own])?;
             needs.push(Need::new("kinesis:PutRecords", text(&body[m::StreamArn])));
@@ -121,6 +132,10 @@ pub(super) fn needs(
                 vec![own.looked_up(Lookup::Data)]
             };
             needs.push(target.clone());
+            if operation == Op::RestoreTableFromBackup {
+                let own = target.for_action("dynamodb:RestoreTableFromBackup");
+                needs.push(own.demanding(Demand::AllowIfStrict));
+            }
             needs.extend(FILLING.map(|action| step(&target, action)));
             needs.extend(attaching(
                 context,
@@ -191,7 +206,8 @@ fn settings(own: Need, body: &Value) -> Vec<Need> {
         &Vec::from_iter(list(&body[m::TagKeys]).map(text)),
     );
     if !body[m::ResourcePolicy].is_null() {
-        needs.push(needs[0].for_action("dynamodb:PutResourcePolicy"));
+        let need = needs[0].for_action("dynamodb:PutResourcePolicy");
+        needs.push(need.bringing(body[m::ResourcePolicy].as_str(), PolicyKind::Resource));
     }
     needs
 }

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use quorate_base::RegionName;
 use quorate_control::{Catalog, CatalogError, EndpointAddress, Stored, endpoint_name};
+use quorate_wire::tags::Tag;
 
 use crate::clusters::model::Cluster;
 use crate::clusters::multi_az;
@@ -17,6 +18,8 @@ pub(super) struct Ways {
     endpoints: Vec<(String, EndpointAddress)>,
     /// The resource id by which IAM policies name the instance, or the member's cluster.
     pub(super) resource_id: String,
+    /// The tags of the same resource.
+    pub(super) tags: Vec<Tag>,
 }
 
 impl Ways {
@@ -33,6 +36,7 @@ impl Ways {
             return Ok(record.settings.iam_authentication.then_some(Ways {
                 endpoints: ways,
                 resource_id: member.to_owned(),
+                tags: record.tags.clone(),
             }));
         }
         let clusters = catalog.view().list::<Cluster>()?;
@@ -53,6 +57,7 @@ impl Ways {
         let ways = Ways {
             endpoints: ways.collect(),
             resource_id: cluster.public_id().to_owned(),
+            tags: cluster.tags.clone(),
         };
         cluster.settings.iam_authentication.then_some(ways)
     }
@@ -104,6 +109,7 @@ mod tests {
             let ways = Ways {
                 endpoints: vec![(member_endpoint_id("one"), at)],
                 resource_id: String::new(),
+                tags: Vec::new(),
             };
             ways.token_hosts(&region, shared, &[String::from("db.example.com")])
         };

@@ -1,8 +1,9 @@
 //! RDS's own condition keys.
 
 use quorate_wire::access::{Need, keys};
+use quorate_wire::model::Operations;
 
-use crate::api::model::member as m;
+use crate::api::model::{Op, member as m};
 use crate::api::{Context, Result};
 use crate::clusters::model::{ClusterMember, ClusterSettings};
 use crate::model::Settings;
@@ -107,4 +108,32 @@ impl Facts {
             .key(keys::rds::ManageMasterUserPassword, self.manages_password)
             .key(keys::rds::Vpc, [true])
     }
+}
+
+/// Adds the condition keys that describe only the request, with their parameters' defaults.
+pub(super) fn with_request_keys(need: Need, action: Op, context: &Context<'_>) -> Result<Need> {
+    let params = &context.params;
+    let endpoint_type = params
+        .text(m::EndpointType)
+        .filter(|_| action == Op::CreateDBClusterEndpoint)
+        .map(str::to_ascii_uppercase);
+    let has_backups = action.signature().has(m::BackupTarget) || action == Op::CreateDBSnapshot;
+    let backup_target = has_backups.then(|| params.text_or(m::BackupTarget, "region"));
+    let switch = |member, default| -> Result<Option<bool>> {
+        Ok(match action.signature().has(member) {
+            true => Some(params.boolean(member)?.unwrap_or(default)),
+            false => None,
+        })
+    };
+    Ok(need
+        .key(keys::rds::EndpointType, endpoint_type)
+        .key(keys::rds::BackupTarget, backup_target)
+        .key(
+            keys::rds::CopyOptionGroup,
+            switch(m::CopyOptionGroup, false)?,
+        )
+        .key(
+            keys::rds::VpcNetworkingEnabled,
+            switch(m::EnableVPCNetworking, true)?,
+        ))
 }

@@ -1,5 +1,6 @@
 //! For each RDS action, the request parameters that name the resources on which IAM must authorize it.
 
+use quorate_wire::access::Demand;
 use quorate_wire::access::keys::{KeyPrefix, rds};
 use quorate_wire::query_rules::Rule;
 
@@ -97,6 +98,8 @@ pub(super) enum Use {
     Source(Kind),
     /// The resource is created as a side effect, which needs permission for this other action.
     Creates(Kind, Op),
+    /// AWS authorizes the action on this resource too, and earlier Quorate releases did not.
+    Further(Kind),
     /// The request parameter names automated backups, by their ARN or by a resource id.
     Backups,
     /// A global cluster, whose ARN has no region.
@@ -104,7 +107,7 @@ pub(super) enum Use {
     /// A cluster of a global cluster, in any region.
     GlobalMember,
     /// The request parameter names an IAM role that is passed to RDS.
-    Role,
+    Role(Demand),
 }
 
 /// Request parameters of DB instances that requests about clusters must not have. Multi-AZ DB clusters use the handlers of
@@ -148,7 +151,7 @@ pub(super) fn settings(action: Op) -> Rule<Use> {
     };
     rule.extend([
         (m::DBSubnetGroupName, Use::Plain(Kind::SubnetGroup)),
-        (m::MonitoringRoleArn, Use::Role),
+        (m::MonitoringRoleArn, Use::Role(Demand::Allow)),
     ]);
     rule
 }
@@ -160,32 +163,37 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
         Op::CreateDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::DBClusterIdentifier, Plain(Cluster))],
         Op::CreateDBInstanceReadReplica => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::SourceDBInstanceIdentifier, Source(Db)),
             (m::SourceDBClusterIdentifier, Source(Cluster))],
-        Op::DescribeDBInstances | Op::RebootDBInstance | Op::StartDBInstance | Op::PromoteReadReplica | Op::RemoveRoleFromDBInstance
+        Op::DescribeDBInstances | Op::RebootDBInstance | Op::StartDBInstance | Op::PromoteReadReplica
             | Op::DescribeDBLogFiles | Op::DownloadDBLogFilePortion | Op::DescribeDBInstanceAutomatedBackups => vec![(m::DBInstanceIdentifier, Plain(Db))],
         Op::ModifyDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::NewDBInstanceIdentifier, Plain(Db))],
-        Op::StopDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::DBSnapshotIdentifier, Creates(Snapshot, Op::CreateDBSnapshot))],
+        Op::StopDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::DBSnapshotIdentifier, Creates(Snapshot, Op::CreateDBSnapshot)),
+            (m::DBSnapshotIdentifier, Further(Snapshot))],
         Op::DeleteDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::FinalDBSnapshotIdentifier, Creates(Snapshot, Op::CreateDBSnapshot))],
         Op::RestoreDBInstanceFromDBSnapshot => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::DBSnapshotIdentifier, Source(Snapshot)),
             (m::DBClusterSnapshotIdentifier, Source(ClusterSnapshot))],
-        Op::AddRoleToDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role)],
+        Op::AddRoleToDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(Demand::Allow))],
+        Op::RemoveRoleFromDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(Demand::AllowIfStrict))],
         Op::DeleteDBInstanceAutomatedBackup => vec![(m::DbiResourceId, Backups)],
         Op::RestoreDBInstanceToPointInTime => vec![(m::TargetDBInstanceIdentifier, Plain(Db)),
             (m::SourceDBInstanceIdentifier, Source(Db)), (m::SourceDbiResourceId, Backups), (m::SourceDBInstanceAutomatedBackupsArn, Backups)],
         Op::StartDBInstanceAutomatedBackupsReplication => vec![(m::SourceDBInstanceArn, Source(Db))],
         Op::StopDBInstanceAutomatedBackupsReplication => vec![(m::SourceDBInstanceArn, Plain(Db))],
         Op::CreateDBSnapshot => vec![(m::DBSnapshotIdentifier, Plain(Snapshot)), (m::DBInstanceIdentifier, Plain(Db))],
-        Op::DescribeDBSnapshots | Op::DeleteDBSnapshot | Op::ModifyDBSnapshot | Op::DescribeDBSnapshotAttributes
+        Op::DescribeDBSnapshots => vec![(m::DBSnapshotIdentifier, Plain(Snapshot)), (m::DBInstanceIdentifier, Further(Db))],
+        Op::DeleteDBSnapshot | Op::ModifyDBSnapshot | Op::DescribeDBSnapshotAttributes
             | Op::ModifyDBSnapshotAttribute => vec![(m::DBSnapshotIdentifier, Plain(Snapshot))],
         Op::CopyDBSnapshot => vec![(m::TargetDBSnapshotIdentifier, Plain(Snapshot)), (m::SourceDBSnapshotIdentifier, Source(Snapshot))],
         Op::CreateDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::ReplicationSourceIdentifier, Source(Db)),
             (m::GlobalClusterIdentifier, Global)],
-        Op::DescribeDBClusters | Op::FailoverDBCluster | Op::StopDBCluster | Op::StartDBCluster | Op::RebootDBCluster
-            | Op::PromoteReadReplicaDBCluster | Op::RemoveRoleFromDBCluster | Op::DescribeDBClusterEndpoints => vec![(m::DBClusterIdentifier, Plain(Cluster))],
+        Op::FailoverDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::TargetDBInstanceIdentifier, Further(Db))],
+        Op::DescribeDBClusters | Op::StopDBCluster | Op::StartDBCluster | Op::RebootDBCluster
+            | Op::PromoteReadReplicaDBCluster | Op::DescribeDBClusterEndpoints => vec![(m::DBClusterIdentifier, Plain(Cluster))],
         Op::ModifyDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::NewDBClusterIdentifier, Plain(Cluster)),
             (m::DBInstanceParameterGroupName, Plain(Parameters))],
         Op::DeleteDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)),
-            (m::FinalDBSnapshotIdentifier, Creates(ClusterSnapshot, Op::CreateDBClusterSnapshot))],
-        Op::AddRoleToDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role)],
+            (m::FinalDBSnapshotIdentifier, Creates(ClusterSnapshot, Op::CreateDBClusterSnapshot)), (m::FinalDBSnapshotIdentifier, Further(ClusterSnapshot))],
+        Op::AddRoleToDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(Demand::Allow))],
+        Op::RemoveRoleFromDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(Demand::AllowIfStrict))],
         Op::RestoreDBClusterFromSnapshot => vec![(m::DBClusterIdentifier, Plain(Cluster)),
             (m::SnapshotIdentifier, Source(ClusterSnapshot)), (m::DBClusterSnapshotIdentifier, Source(ClusterSnapshot))],
         Op::RestoreDBClusterToPointInTime => vec![(m::DBClusterIdentifier, Plain(Cluster)),
@@ -194,7 +202,8 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
         Op::CreateDBClusterEndpoint => vec![(m::DBClusterEndpointIdentifier, Plain(Endpoint)), (m::DBClusterIdentifier, Plain(Cluster))],
         Op::ModifyDBClusterEndpoint | Op::DeleteDBClusterEndpoint => vec![(m::DBClusterEndpointIdentifier, Plain(Endpoint))],
         Op::CreateDBClusterSnapshot => vec![(m::DBClusterSnapshotIdentifier, Plain(ClusterSnapshot)), (m::DBClusterIdentifier, Plain(Cluster))],
-        Op::DescribeDBClusterSnapshots | Op::DeleteDBClusterSnapshot | Op::DescribeDBClusterSnapshotAttributes
+        Op::DescribeDBClusterSnapshots => vec![(m::DBClusterSnapshotIdentifier, Plain(ClusterSnapshot)), (m::DBClusterIdentifier, Further(Cluster))],
+        Op::DeleteDBClusterSnapshot | Op::DescribeDBClusterSnapshotAttributes
             | Op::ModifyDBClusterSnapshotAttribute => vec![(m::DBClusterSnapshotIdentifier, Plain(ClusterSnapshot))],
         Op::CopyDBClusterSnapshot => vec![(m::TargetDBClusterSnapshotIdentifier, Plain(ClusterSnapshot)),
             (m::SourceDBClusterSnapshotIdentifier, Source(ClusterSnapshot))],
@@ -211,7 +220,7 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
         Op::CreateOptionGroup | Op::DescribeOptionGroups | Op::ModifyOptionGroup | Op::DeleteOptionGroup => vec![(m::OptionGroupName, Plain(Options))],
         Op::CreateEventSubscription | Op::DescribeEventSubscriptions | Op::ModifyEventSubscription | Op::DeleteEventSubscription
             | Op::AddSourceIdentifierToSubscription | Op::RemoveSourceIdentifierFromSubscription => vec![(m::SubscriptionName, Plain(Subscription))],
-        Op::CreateDBProxy | Op::ModifyDBProxy => vec![(m::DBProxyName, Plain(Proxy)), (m::RoleArn, Role)],
+        Op::CreateDBProxy | Op::ModifyDBProxy => vec![(m::DBProxyName, Plain(Proxy)), (m::RoleArn, Role(Demand::Allow))],
         Op::DescribeDBProxies | Op::DeleteDBProxy => vec![(m::DBProxyName, Plain(Proxy))],
         Op::CreateDBProxyEndpoint | Op::DescribeDBProxyEndpoints => vec![(m::DBProxyEndpointName, Plain(ProxyEndpoint)), (m::DBProxyName, Plain(Proxy))],
         Op::ModifyDBProxyEndpoint | Op::DeleteDBProxyEndpoint => vec![(m::DBProxyEndpointName, Plain(ProxyEndpoint))],
