@@ -236,6 +236,65 @@ def changed_defaults(site):
     site.shop.wait("select @@time_zone", before)
 
 
+def test_a_client_does_not_become_the_next_user_of_its_name(proxy):
+    user, has = {"user": "twice", **proxy.pick({}, {"database": None})}, proxy.pick("password", "identified by")
+
+    def create(password):
+        proxy.direct.ask(f"create user twice {has} '{password}'")
+        proxy.secrets.put_secret_value(SecretId=proxy.secret, SecretString=credentials("twice", password))
+
+    proxy.direct.ask("create table of_second (n int)")
+    create("first-password")
+    with proxy.database.connect(**user, password="first-password") as first:
+        proxy.direct.ask("drop user twice")
+        create("second-password")
+        proxy.direct.ask("grant select on of_second to twice")
+        read = proxy.pick("select count(*) from of_second", "select count(*) from shop.of_second")
+        assert proxy.database.one(read, **user, password="second-password") == 0
+        with proxy.fails("replaced"):
+            first.execute(read)
+
+
+def test_a_client_keeps_its_role_when_another_takes_its_place(proxy):
+    for role in ("former", "latter"):
+        proxy.direct.ask(f"create role {role}")
+        proxy.direct.ask(f"grant {role} to {MASTER}")
+    default = "set default role {}" + ("" if "MariaDB" in proxy.direct.one("select version()") else f" to {MASTER}")
+    if proxy.is_mysql:
+        before = proxy.direct.one("select current_role()") or "none"
+        proxy.direct.ask(default.format("former"))
+    with proxy.database.connect() as early:
+        if proxy.is_mysql:
+            proxy.direct.ask(default.format("latter"))
+        else:
+            early.execute("set role former")
+            proxy.direct.ask("alter role former rename to former_renamed; alter role latter rename to former")
+        read = proxy.pick("select current_user", "select current_role()")
+        assert proxy.database.one(read) == proxy.direct.one(read)
+        assert proxy.pick("former_renamed", "former") in value(early, read)
+    if proxy.is_mysql:
+        proxy.direct.ask(default.format(before))
+
+
+def test_the_last_value_of_a_sequence_is_right_or_an_error(site, proxy):
+    if site.engine.name == "mysql":
+        with proxy.fails("syntax"):
+            proxy.database.ask("create sequence drawn")
+        return
+    proxy.direct.ask("create sequence drawn")
+    draw, read = proxy.pick(
+        ("select nextval('drawn')", "select lastval()"), ("do nextval(drawn)", "select lastval(drawn)")
+    )
+    with proxy.database.connect() as one:
+        for sql in [draw, *proxy.pick(["select setval('drawn', 50)"], [])]:
+            one.execute(sql)
+            proxy.database.ask("select 1")
+        with proxy.fails("not yet defined|earlier transaction"):
+            one.execute(read)
+        one.execute(draw)
+        assert value(one, read) == proxy.pick(51, 2)
+
+
 def test_a_user_whose_connections_are_all_in_the_pool_can_log_in(proxy):
     user = {"user": "single", **proxy.pick({}, {"database": None})}
     limited = proxy.pick(
@@ -355,6 +414,13 @@ def check_statements_of_mysql(proxy):
         one.select_db("elsewhere")
         execute(one, statement)
     assert proxy.direct.one("select count(*) from shop.bound") == 3
+    with raw_mysql(proxy) as one:
+        one._execute_command(COMMAND.COM_STMT_PREPARE, "insert into bound values (2 || 3)")
+        _, statement = one._read_packet().read_struct("<BI")
+        proxy.database.ask("do 1")
+        one.query("set sql_mode = 'PIPES_AS_CONCAT'")
+        execute(one, statement)
+    assert proxy.direct.one("select max(n) from shop.bound") == 1
 
 
 def test_prepared_statements_keep_their_meaning(proxy):

@@ -71,6 +71,18 @@ def test_a_prepared_statement_never_gives_columns_of_another_type(proxy):
         assert outcomes(b"kept") == 2 * [b"\x01"]
 
 
+def test_a_name_is_taken_until_its_statement_is_closed(proxy):
+    with proxy.database.connect() as one:
+        end = one.pgconn
+        end.prepare(b"named", b"select 1")
+        proxy.database.ask("select 1")
+        assert end.prepare(b"named", b"select 2").error_field(DiagnosticField.SQLSTATE) == b"42P05"
+        assert end.exec_prepared(b"named", []).get_value(0, 0) == b"1"
+        one.execute("deallocate named")
+        end.prepare(b"named", b"select 3")
+        assert end.exec_prepared(b"named", []).get_value(0, 0) == b"3"
+
+
 def test_a_function_of_an_extension_that_keeps_state_pins(proxy):
     proxy.direct.ask("create extension isn")
     with proxy.database.connect() as one:

@@ -72,6 +72,8 @@ POSTGRES = Dialect(
         "set work_mem = 'much'",
         "set role guest",
         "reset role",
+        "set role none",
+        "set app.\"Ünï\" = '{me}' | select current_setting('app.Ünï')",
         "reset all",
         "discard all",
         "deallocate all",
@@ -126,6 +128,7 @@ POSTGRES = Dialect(
     defaults=(
         "alter role current_user in database {database} set work_mem = '1{n}MB'",
         "alter role current_user in database {database} set timezone = 'Etc/GMT+{n}'",
+        "alter role current_user in database {database} set role = guest",
         "alter role current_user in database {database} reset all",
         "alter database {database} set search_path = other, public",
         "alter database {database} reset all",
@@ -133,7 +136,7 @@ POSTGRES = Dialect(
 )
 
 MYSQL = Dialect(
-    schema=["create table items (id serial, n tinyint)"],
+    schema=["alter database character set latin1", "create table items (id serial, n tinyint)"],
     routines=[
         """create function litter(me int) returns int deterministic begin
             set @litter = me, session max_sort_length = 2000 + me; return me; end""",
@@ -171,6 +174,7 @@ MYSQL = Dialect(
         "insert into items (n) values (1), (2) | select row_count() as changed",
         "select cast('{me}x' as signed) | show warnings",
         "select last_insert_id({me})",
+        "insert into items (n) values (1), (1000)",
         "begin | select cast('{me}x' as signed) | show warnings | commit",
         "select sql_calc_found_rows id from items order by id limit 1 | select found_rows()",
         "select count(*) from items",
@@ -182,7 +186,7 @@ MYSQL = Dialect(
         * [
             "select last_insert_id(), current_role(), 1 / 3, @@time_zone, @@sql_mode, @@foreign_key_checks, "
             "@@autocommit, @@character_set_client, @@character_set_results, @@collation_connection, @@long_query_time, "
-            "@@lc_time_names, @@max_join_size, @@sql_big_selects"
+            "@@lc_time_names, @@max_join_size, @@sql_big_selects, @@collation_database"
         ],
     ],
     pinning=[
@@ -243,7 +247,7 @@ class Sessions:
 
     def _define(self, statements):
         session = self._open()
-        for sql in statements:
+        for sql in [*self.proxy.pick(["set role none"], []), *statements]:
             session.direct.execute(sql)
             session.pooled.execute(sql)
         session.close()

@@ -10,7 +10,7 @@
  * - lastval() after the last of them: `-` if the session has none, and `?` if it could not be read.
  *
  * Three lists name settings that pg_settings leaves out, or does not tell apart:
- * - `quorate.custom_settings`: those that no module defines, and that the session has set;
+ * - `quorate.custom_settings`: `role` and those that no module defines, if the session has set them;
  * - `quorate.unset_settings`: those that no module defines, and that have no value any more. They read as '' where a new session
  *   has NULL or an error, and no SQL removes them. Setting this list removes those that are not in it;
  * - `quorate.login_settings`: those that came from the role or the database, and that the user may change.
@@ -97,7 +97,7 @@ static char *unused_report, *unused_custom, *unused_unset, *unused_login, *unuse
 static unsigned objects_made, pins_made, sequence_reads;
 static char last_value[24] = "-";
 /* What the running transaction may have done. */
-static bool may_have_settings, may_have_objects, may_have_sequence;
+static bool may_have_settings, may_have_objects, may_have_sequence, has_set_sequence;
 static bool is_hash_stale = true;
 
 static AccessHook next_session_access;
@@ -115,7 +115,7 @@ static Setting **all_settings(int *count)
 
 static bool is_custom(const Setting *setting)
 {
-	return (setting->flags & GUC_CUSTOM_PLACEHOLDER) && setting->source == PGC_S_SESSION;
+	return setting->source == PGC_S_SESSION && ((setting->flags & GUC_CUSTOM_PLACEHOLDER) || strcmp(setting->name, "role") == 0);
 }
 
 static bool is_unset(const Setting *setting)
@@ -241,7 +241,7 @@ static const char *show_account_digest(void)
 #if PG_MAJOR >= 17
 		"  AND NOT dathasloginevt"
 #endif
-		" THEN '' ELSE '!' END || encode(sha256(convert_to(ROW(rolname, rolpassword, rolconnlimit, datconnlimit,"
+		" THEN '' ELSE '!' END || encode(sha256(convert_to(ROW(r.oid, d.oid, rolname, rolpassword, rolconnlimit, datconnlimit,"
 		"  pg_has_role(r.oid, to_regrole('rds_iam'), 'MEMBER'),"
 		"  ARRAY(SELECT s FROM pg_db_role_setting s WHERE setrole IN (0, r.oid) AND setdatabase IN (0, d.oid) ORDER BY setrole, setdatabase)"
 		" )::text, getdatabaseencoding())), 'hex') FROM pg_authid r, pg_database d WHERE r.oid = %u AND d.oid = %u";
@@ -272,7 +272,8 @@ static void read_last_value(void)
 		PG_exception_stack = outer;
 		error_context_stack = errors;
 		CurrentMemoryContext = memory;
-		strcpy(last_value, geterrcode() == STATE('5', '5', '0', '0', '0') ? "-" : "?");
+		/* setval() changes the value if it concerns the sequence that the client used last, on whichever connection. */
+		strcpy(last_value, geterrcode() == STATE('5', '5', '0', '0', '0') && !has_set_sequence ? "-" : "?");
 		FlushErrorState();
 		RollbackAndReleaseCurrentSubTransaction();
 	}
@@ -333,7 +334,7 @@ static void report_transaction(int event, void *arg)
 	/* Any assignment makes the server compare the report with the last one. */
 	if (has_session_report && (may_have_settings || may_have_objects || may_have_sequence))
 		SetConfigOption(SESSION_REPORT, "", PGC_INTERNAL, PGC_S_OVERRIDE);
-	may_have_settings = may_have_objects = may_have_sequence = false;
+	may_have_settings = may_have_objects = may_have_sequence = has_set_sequence = false;
 }
 
 static bool has_prefix_among(const char *name, const char *const *prefixes)
@@ -350,7 +351,8 @@ static void note_call(Oid function)
 		note_pin();
 	may_have_settings |= function == SET_CONFIG;
 	may_have_objects |= function >= FIRST_ADVISORY_LOCK && function <= LAST_ADVISORY_LOCK;
-	may_have_sequence |= function == NEXTVAL || function == SETVAL || function == SETVAL_AND_FLAG;
+	has_set_sequence |= function == SETVAL || function == SETVAL_AND_FLAG;
+	may_have_sequence |= function == NEXTVAL || has_set_sequence;
 	if (function < FIRST_USER_OBJECT)
 		return;
 	/* Neither a function in C nor a SET clause needs a statement to change a setting. */

@@ -50,6 +50,10 @@ pub enum Failure {
         "The setting {0} was added to the role or database after this session began. Connect again."
     )]
     SettingAdded(String),
+    #[error(
+        "The user or database of this session may have been replaced by another of its name. Connect again."
+    )]
+    AccountReplaced,
     /// An error from the database server, during a login or while a session's state was being restored. Only MySQL's have a number.
     #[error("{message}")]
     Server {
@@ -79,6 +83,7 @@ impl Failure {
             | Failure::RolledBack
             | Failure::StateLost
             | Failure::SettingAdded(_)
+            | Failure::AccountReplaced
             | Failure::Killed => ("08006", 1053),
             Failure::OutcomeUnknown => ("08007", 1180),
             Failure::Server { state, number, .. } => (state, *number),
@@ -105,6 +110,11 @@ impl Failure {
     /// Whether a server refused the user or the password.
     pub fn is_refused_login(&self) -> bool {
         matches!(self, Failure::Server { state, .. } if state.starts_with("28"))
+    }
+
+    /// Whether a server may have refused the password, and not the user.
+    pub(crate) fn is_wrong_password(&self) -> bool {
+        matches!(self, Failure::Server { .. }) && matches!(self.codes(), ("28P01", _) | (_, 1045))
     }
 
     /// Whether the error means that the database server has reached a connection limit.

@@ -241,8 +241,10 @@ impl<S: Server> Shared<S> {
         if failure.is_server_away() {
             pool.found_down(address);
         }
-        if failure.is_refused_login()
-            && first_refusal.get_or_insert_with(Instant::now).elapsed() < ROTATION_WITHIN
+        // Leave time to tell the client the reason.
+        let grace = ROTATION_WITHIN.min(self.config().borrow_timeout / 2);
+        if failure.is_wrong_password()
+            && first_refusal.get_or_insert_with(Instant::now).elapsed() < grace
         {
             self.host.refresh_accounts().await;
         } else if !failure.is_server_away() && !failure.is_server_full() {

@@ -81,6 +81,8 @@ pub(super) struct Held {
     pub(super) pin: Option<&'static str>,
     pub(super) changed_variables: BTreeSet<String>,
     pub(super) has_changed_database: bool,
+    /// Whether the connection may have statements that would mean something else if they were prepared again.
+    has_changed_parsing: bool,
     /// Whether the server has said that stored code has left state, which the proxy has yet to read.
     pub(super) has_reported_state: bool,
     /// Whether the server connection's last statement was this client's, so that its warnings and row count belong to the client.
@@ -104,6 +106,7 @@ impl Held {
             lease,
             changed_variables: BTreeSet::new(),
             has_changed_database: false,
+            has_changed_parsing: false,
             has_reported_state: false,
             has_own_diagnostics,
             has_warnings: false,
@@ -155,7 +158,7 @@ impl Held {
         let connection = self.lease.connection();
         if command.code == com::PREPARE || command.statement.is_some() {
             connection.close_statements(
-                self.busy_statements.is_empty() && self.pin.is_none() && !self.has_changed_database,
+                self.busy_statements.is_empty() && self.pin.is_none() && !self.has_changed_parsing,
             );
         }
         let mut argument = if command.code == com::EXECUTE {
@@ -175,7 +178,7 @@ impl Held {
                 Err(failure) => return Err(failure),
             }
         }
-        if command.effects.changes_database {
+        if command.effects.changes_parsing() {
             connection.prepare_all(statements).await?;
         }
         if command.code == com::PREPARE {
@@ -208,12 +211,16 @@ impl Held {
             self.changed_variables
                 .extend(effects.variables.iter().cloned());
             self.has_changed_database |= effects.changes_database;
+            self.has_changed_parsing |= effects.changes_parsing();
             self.awaits_transaction = effects.prepares_transaction
                 || (self.awaits_transaction && !effects.ends_transaction);
         }
         // Read `last_insert_id` from the server later. The id in the response may be an explicit value, which LAST_INSERT_ID()
-        // ignores.
-        if response.has_insert_id || effects.hides_insert_id {
+        // ignores. A statement that fails after its first row sets it too.
+        if response.has_insert_id
+            || effects.hides_insert_id
+            || (response.has_failed && command.runs_sql())
+        {
             self.changed_variables
                 .insert(String::from("last_insert_id"));
         }

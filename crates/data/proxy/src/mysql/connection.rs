@@ -7,6 +7,7 @@ use std::time::Instant;
 use bytes::BytesMut;
 use mysql_common::constants::{CapabilityFlags, StatusFlags};
 
+use super::account::Account;
 use super::login::{NATIVE, SHA2, UTF8MB4, flags_of, options, scramble};
 use super::packet::{EOF, NULL, OK, com, error_in, is_eof, put, put_command, put_error, read};
 use super::response::{Next, Response};
@@ -54,6 +55,9 @@ const OF_LOGIN: [&str; 14] = [
 pub(crate) struct Greeting {
     pub(super) status: StatusFlags,
     pub(super) variables: Variables,
+    /// The SQL that restores the login's role. A procedure can change the role, and a connection reset does not undo that.
+    pub(super) set_role: Vec<u8>,
+    pub(super) account: Account,
 }
 
 pub(crate) struct Connection {
@@ -71,8 +75,8 @@ pub(crate) struct Connection {
     pub(super) scripts: Vec<Vec<u8>>,
     /// Whether any client has used the connection. Any query may leave state, because a view can call a stored function.
     pub(super) is_used: bool,
-    /// The SQL that restores the login's role. A procedure can change the role, and a connection reset does not undo that.
-    pub(super) set_role: Vec<u8>,
+    /// The current database's name in UTF-8; empty if there is none.
+    pub(super) database: Vec<u8>,
     pub(super) prepared: Prepared,
     has_multi_statements: bool,
     connections_max: usize,
@@ -149,12 +153,17 @@ impl Connection {
         columns.iter().map(value).collect()
     }
 
+    pub(super) async fn read_database(&mut self) -> Result<()> {
+        let found = self.select(&["DATABASE()"]).await?.pop();
+        self.database = found.flatten().unwrap_or_default();
+        Ok(())
+    }
+
     /// Runs the init query, and notes the state that each session begins with.
-    async fn initialize(&mut self, init_query: &[u8]) -> Result<()> {
+    async fn initialize(&mut self, init_query: &[u8], password: &str) -> Result<()> {
         let mut account = ring::digest::Context::new(&ring::digest::SHA256);
-        for packet in self.packets_of("SHOW GRANTS").await? {
-            account.update(&packet);
-        }
+        let grants = self.packets_of("SHOW GRANTS").await?;
+        grants.iter().for_each(|packet| account.update(packet));
         let mut facts = self
             .select(&["@@max_connections", "@@init_connect", "CURRENT_ROLE()"])
             .await?
@@ -168,10 +177,12 @@ impl Connection {
             facts.next().flatten().unwrap_or_default(),
             init_query.to_vec(),
         ];
-
-        if self.is_mariadb {
-            self.set_role = self.set_role_to(facts.next().flatten().as_deref());
+        let mut set_role = self.set_role_to(facts.next().flatten().as_deref());
+        // The server would read another name in the character set of the login.
+        if !self.is_mariadb && !set_role.is_ascii() {
+            set_role = b"SET ROLE DEFAULT".to_vec();
         }
+        self.read_database().await?;
         self.run_script(init_query).await?;
         let names = CHARACTER_SET
             .into_iter()
@@ -197,6 +208,8 @@ impl Connection {
             greeting: Greeting {
                 status: self.status,
                 variables,
+                set_role,
+                account: Account::new(password, &grants),
             },
         });
         Ok(())
@@ -309,20 +322,22 @@ impl Server for Connection {
                 greeting: Greeting {
                     status: StatusFlags::empty(),
                     variables: Variables::new(),
+                    set_role: Vec::new(),
+                    account: Account::default(),
                 },
             }),
             has_session_state: false,
             has_reports: false,
             scripts: Vec::new(),
             is_used: false,
-            set_role: b"SET ROLE DEFAULT".to_vec(),
+            database: Vec::new(),
             prepared: Prepared::default(),
             has_multi_statements: flags_of(&login.options)?
                 .contains(CapabilityFlags::CLIENT_MULTI_STATEMENTS),
             connections_max: 0,
         };
         connection
-            .initialize(shared.config().init_query.as_bytes())
+            .initialize(shared.config().init_query.as_bytes(), password)
             .await?;
         Ok(connection)
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::variables::CHARACTER_SET;
+use super::variables::{CHARACTER_SET, OF_PARSING};
 use crate::config::Protocol;
 use crate::fields::text;
 use crate::lexer::{END, Lexer, Token, WordBuffer};
@@ -10,6 +10,7 @@ use crate::registry::CLIENT_IDS;
 
 /// Maximum session variables tracked for one query. No server has this many.
 const VARIABLES_MAX: usize = 1_000;
+const SEQUENCES_MAX: usize = 64;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Effects {
@@ -24,6 +25,8 @@ pub(super) struct Effects {
     /// Whether the query may change `LAST_INSERT_ID()` without its response showing that.
     pub(super) hides_insert_id: bool,
     pub(super) reads_counts: bool,
+    /// The sequences whose last value the query reads, by their quoted names. Empty if it also draws a value.
+    pub(super) last_values: Vec<String>,
     pub(super) reads_warnings: bool,
     pub(super) ends_transaction: bool,
     /// Whether the query may commit even within a transaction, as DDL does.
@@ -44,12 +47,15 @@ impl Effects {
         let mut verb = END;
         // Whether an earlier statement of this query has replaced the session's diagnostics, and its count of found rows.
         let (mut has_run, mut has_selected) = (false, false);
+        let mut draws = false;
         while let Some(token) = lexer.next() {
             let word = token.lower(&mut buffer);
             if previous == END && token != END {
                 has_run |= verb != END || token.is_any(&["create", "alter"]);
                 has_selected |= verb.is("select");
                 verb = token;
+                // A definition only stores the text.
+                draws |= token.is_any(&["create", "alter"]);
                 effects.statement(word, lexer.clone());
             }
             let is_call = || lexer.peek() == Token::Symbol(b'(');
@@ -66,8 +72,10 @@ impl Effects {
                     effects.pin = Some("a temporary table")
                 }
                 (_, b"get_lock") => effects.pin = Some("GET_LOCK"),
-                (_, b"lastval") if is_call() => effects.pin = Some("LASTVAL"),
-                (_, b"value") if previous.is("previous") => effects.pin = Some("LASTVAL"),
+                (_, b"lastval") if is_call() => effects.reads_last_value(lexer.clone()),
+                (_, b"value") if previous.is("previous") => effects.reads_last_value(lexer.clone()),
+                (_, b"nextval") => draws = true,
+                (_, b"value") => draws |= previous.is("next"),
                 (_, b"last_insert_id") if lexer.clone().nth(1) != Some(Token::Symbol(b')')) => {
                     effects.add(&["last_insert_id"])
                 }
@@ -88,7 +96,34 @@ impl Effects {
             }
             previous = token;
         }
+        if draws {
+            effects.last_values.clear();
+        }
         effects
+    }
+
+    /// Whether the query changes what a statement that is prepared after it would mean.
+    pub(super) fn changes_parsing(&self) -> bool {
+        self.changes_database || OF_PARSING.iter().any(|name| self.variables.contains(*name))
+    }
+
+    /// `rest` begins with the parenthesis or the `FOR` before a sequence's name.
+    fn reads_last_value(&mut self, mut rest: Lexer<'_>) {
+        self.pin = Some("LASTVAL");
+        rest.next();
+        let mut parts = Vec::from_iter(rest.token().name());
+        if rest.eat_symbol(b'.') {
+            parts.extend(rest.token().name());
+        }
+        // The lexer leaves a quoted name's backticks doubled.
+        let is_quotable = |part: &&[u8]| !text(part).replace("``", "").contains('`');
+        if !parts.is_empty()
+            && parts.iter().all(is_quotable)
+            && self.last_values.len() < SEQUENCES_MAX
+        {
+            let quoted = Vec::from_iter(parts.iter().map(|part| format!("`{}`", text(part))));
+            self.last_values.push(quoted.join("."));
+        }
     }
 
     fn add(&mut self, names: &[&str]) {

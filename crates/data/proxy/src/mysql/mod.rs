@@ -1,9 +1,11 @@
 //! The protocol of MySQL and MariaDB. A client sends one command and reads its response, so a session is sequential.
 
+mod account;
 mod command;
 mod connection;
 mod diagnostics;
 mod effects;
+mod handover;
 mod login;
 mod packet;
 mod response;

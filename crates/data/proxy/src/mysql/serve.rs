@@ -1,18 +1,18 @@
-//! One MySQL client's session: when it borrows a server connection, and when it returns it to the pool.
+//! One MySQL client's session: its commands, and how long it keeps a server connection.
 
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use mysql_common::constants::StatusFlags;
 use tokio::time::{sleep, timeout};
 
 use super::Connection;
+use super::account::Account;
 use super::command::{Command, Held};
 use super::connection::Greeting;
 use super::diagnostics::{Answer, Diagnostics};
-use super::effects::Effects;
+use super::handover::{database_of, lacks_last_value};
 use super::login::{Claim, Handshake};
 use super::packet::{com, put, put_error, put_ok, take};
 use super::statements::Statements;
@@ -29,24 +29,28 @@ use crate::shared::{LOGIN_WITHIN, Server, Shared};
 /// connection.
 const LINGER: Duration = Duration::from_millis(20);
 
-struct Session<'a> {
-    shared: &'a Shared<Connection>,
-    client: &'a Client,
-    peer: &'a mut Peer,
+pub(super) struct Session<'a> {
+    pub(super) shared: &'a Shared<Connection>,
+    pub(super) client: &'a Client,
+    pub(super) peer: &'a mut Peer,
     /// The client's login, with its current database.
-    login: Arc<Login>,
-    welcome: Arc<Welcome<Greeting>>,
-    diagnostics: Diagnostics,
-    status: StatusFlags,
-    variables: Variables,
+    pub(super) login: Arc<Login>,
+    pub(super) welcome: Arc<Welcome<Greeting>>,
+    /// The account as the client's last connection has shown it.
+    pub(super) account: Account,
+    pub(super) diagnostics: Diagnostics,
+    pub(super) status: StatusFlags,
+    pub(super) variables: Variables,
     /// The SQL that sets the role which a routine has given the session.
-    set_role: Option<Vec<u8>>,
-    statements: Statements,
-    held: Option<Held>,
-    last_lease: u64,
+    pub(super) set_role: Option<Vec<u8>>,
+    pub(super) statements: Statements,
+    pub(super) held: Option<Held>,
+    pub(super) last_lease: u64,
+    /// The number of fresh or reset connections that the session has had.
+    pub(super) connections: u64,
     /// Whether the last borrowed connection still had this client's warnings and row count, because the proxy ran no query after
     /// it.
-    left_diagnostics: bool,
+    pub(super) left_diagnostics: bool,
     /// The error to return for the next command, after the server connection was lost between two commands.
     loss: Option<Failure>,
 }
@@ -71,6 +75,7 @@ pub(super) async fn serve(
         peer,
         login,
         welcome,
+        account: Account::default(),
         diagnostics: Diagnostics::default(),
         status: StatusFlags::empty(),
         variables: Variables::new(),
@@ -78,10 +83,11 @@ pub(super) async fn serve(
         statements: Statements::default(),
         held: None,
         last_lease: 0,
+        connections: 0,
         left_diagnostics: false,
         loss: None,
     };
-    session.begin().await?;
+    session.begin_login().await?;
     loop {
         let command = session.next_command().await?;
         match command.code {
@@ -104,7 +110,7 @@ pub(super) async fn serve(
                 session.welcome = shared
                     .admit(client.role, session.peer, &session.login)
                     .await?;
-                session.begin().await?;
+                session.begin_login().await?;
             }
             _ => session.perform(&command).await?,
         }
@@ -120,6 +126,12 @@ fn refusal(number: u16, message: &str) -> Failure {
 }
 
 impl Session<'_> {
+    /// Starts the first session of a login.
+    async fn begin_login(&mut self) -> Result<()> {
+        self.account = self.welcome.greeting.account.clone();
+        self.begin().await
+    }
+
     /// Starts a fresh session.
     async fn begin(&mut self) -> Result<()> {
         self.statements.clear();
@@ -131,7 +143,7 @@ impl Session<'_> {
         self.release().await;
         self.client.detach();
         (self.held, self.loss, self.last_lease, self.variables) = (None, None, 0, Variables::new());
-        self.set_role = None;
+        (self.set_role, self.connections) = (None, 0);
         self.client.set_user(&self.login.user);
         (self.status, self.diagnostics) = (self.welcome.greeting.status, Diagnostics::default());
         put_ok(self.peer, self.status);
@@ -169,143 +181,9 @@ impl Session<'_> {
         }
     }
 
-    fn lose(&mut self) {
+    pub(super) fn lose(&mut self) {
         self.client.detach();
         self.loss = self.held.take().and_then(|mut held| held.loss());
-    }
-
-    /// Returns the server connection to the pool, unless the client still needs it.
-    async fn release(&mut self) {
-        let Some(mut held) = self
-            .held
-            .take_if(|held| !held.is_busy() && held.pin.is_none())
-        else {
-            return;
-        };
-        let mut server = held.lease.server.clone();
-        let saved = tokio::select! {
-            biased;
-            saved = self.save_state(&mut held) => saved,
-            () = server.falls_to(ServerStatus::Gone) => Err(Failure::StateLost),
-        };
-        match saved {
-            Ok(()) if held.pin.is_some() => self.held = Some(held),
-            Ok(()) => {
-                held.lease.connection().peer.shrink();
-                if self.client.detach() {
-                    held.lease.release();
-                }
-            }
-            Err(failure @ Failure::Server { .. }) if !failure.is_server_away() => {
-                held.pin = Some("its variables could not be read");
-                self.held = Some(held);
-            }
-            Err(_) => {
-                self.held = Some(held);
-                self.lose();
-            }
-        }
-    }
-
-    async fn save_state(&mut self, held: &mut Held) -> Result<()> {
-        let has_warnings = std::mem::take(&mut held.has_warnings);
-        if has_warnings {
-            self.diagnostics.warnings = held.lease.connection().packets_of("SHOW WARNINGS").await?;
-        }
-        self.left_diagnostics = held.has_own_diagnostics
-            && !has_warnings
-            && held.changed_variables.is_empty()
-            && !held.has_reported_state
-            && !held.has_changed_database;
-        if held.has_reported_state {
-            self.read_report(held).await?;
-        }
-        if !held.changed_variables.is_empty() {
-            let connection = held.lease.connection();
-            self.variables
-                .extend(connection.read_variables(&held.changed_variables).await?);
-        }
-        if held.has_changed_database {
-            let login = database_of(held).await?;
-            if login != self.login && !self.statements.is_empty() {
-                held.pin = Some("prepared statements of another database");
-            }
-            if login != self.login && self.set_role.is_some() {
-                held.pin = Some("a database that may be open only to its role");
-            }
-            (self.login, held.lease.login) = (login.clone(), login);
-        }
-        Ok(())
-    }
-
-    /// Asks the server what stored code has left in the session.
-    async fn read_report(&mut self, held: &mut Held) -> Result<()> {
-        const IMMOVABLE: &[u8] = b"!";
-        let connection = held.lease.connection();
-        let found = connection
-            .select(&["@@rds_limits_session_state", "CURRENT_ROLE()"])
-            .await?;
-        let [Some(report), role] = &found[..] else {
-            return Err(Failure::Protocol("the server's response was not expected"));
-        };
-        let effects = Effects::of(report);
-        if effects.changes_role {
-            self.set_role = Some(connection.set_role_to(role.as_deref()));
-        }
-        // The server reads the role's name in the character set of the login.
-        let is_role_movable = self.set_role.as_ref().is_none_or(|sql| sql.is_ascii());
-        if report == IMMOVABLE
-            || effects.pin.is_some()
-            || effects.prepares_transaction
-            || !is_role_movable
-        {
-            held.pin = Some("state that a routine, trigger or view has made");
-        }
-        held.changed_variables.extend(effects.variables);
-        // Only a reset ends the report.
-        self.last_lease = 0;
-        Ok(())
-    }
-
-    /// Borrows a server connection, and restores the client's session state on it.
-    async fn borrow(&mut self) -> Result<Held> {
-        loop {
-            let mut lease = self
-                .shared
-                .borrow(
-                    self.client,
-                    self.peer,
-                    &self.login,
-                    &self.welcome,
-                    self.last_lease,
-                )
-                .await?;
-            let is_continued =
-                lease.previous == Some(std::mem::replace(&mut self.last_lease, lease.number));
-            let mut server = lease.server.clone();
-            let connection = lease.connection();
-            let of_login = &self.welcome.greeting.variables;
-            if !is_continued
-                && (std::mem::replace(&mut connection.is_used, true)
-                    || !self.variables.is_empty()
-                    || self.set_role.is_some()
-                    || connection.welcome().greeting.variables != *of_login
-                    || connection.status != self.status)
-            {
-                tokio::select! {
-                    restored = connection.restore(of_login, &self.variables, self.set_role.as_deref(), self.status) => match restored {
-                        Err(failure) if failure.is_server_away() => continue,
-                        other => other?,
-                    },
-                    () = server.falls_to(ServerStatus::Gone) => continue,
-                }
-            }
-            self.client.attach((
-                server.address,
-                Bytes::from(connection.thread_id.to_string()),
-            ));
-            return Ok(Held::new(lease, is_continued && self.left_diagnostics));
-        }
     }
 
     fn close_statement(&mut self, id: u32) {
@@ -373,6 +251,14 @@ impl Session<'_> {
                 },
             };
             let held = self.held.insert(held);
+            if self.connections > 1 && lacks_last_value(held, effects).await {
+                held.pin = Some("LASTVAL");
+                put_error(
+                    self.peer,
+                    &Failure::Unsupported("LASTVAL() of an earlier transaction"),
+                );
+                return Ok(());
+            }
             let mut replaced = None;
             match if held.has_own_diagnostics {
                 Ok(None)
@@ -459,20 +345,4 @@ impl Session<'_> {
         }
         Ok(())
     }
-}
-
-/// The borrowed connection's login, updated with its current database.
-async fn database_of(held: &mut Held) -> Result<Arc<Login>> {
-    let database = held
-        .lease
-        .connection()
-        .select(&["DATABASE()"])
-        .await?
-        .pop()
-        .flatten()
-        .unwrap_or_default();
-    Ok(Arc::new(Login {
-        database,
-        ..Login::clone(&held.lease.login)
-    }))
 }

@@ -35,6 +35,14 @@ impl Statements {
         self.by_id.is_empty()
     }
 
+    /// Whether the client has a statement that depends on `sql_mode` or the character set. One that only sets those does not count,
+    /// since some frameworks prepare it and close it a moment later.
+    pub(super) fn depend_on_parsing(&self) -> bool {
+        self.by_id
+            .values()
+            .any(|(statement, _)| !statement.effects.changes_parsing())
+    }
+
     /// Maps the statement id -1 to the last prepared statement. MariaDB's drivers use that id to pipeline an EXECUTE behind its
     /// PREPARE.
     pub(super) fn resolve(&self, id: u32) -> u32 {
@@ -110,8 +118,8 @@ impl Connection {
         });
     }
 
-    /// Prepares all of a client's statements before it changes its database, since a statement stays bound to the database where
-    /// it was prepared.
+    /// Prepares all of a client's statements before it changes its database or `sql_mode`, since a statement keeps those that
+    /// it was prepared under.
     pub(super) async fn prepare_all(&mut self, statements: &Statements) -> Result<()> {
         for (statement, _) in statements.by_id.values() {
             match self.id_of(statement).await {

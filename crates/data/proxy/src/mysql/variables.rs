@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mysql_common::constants::StatusFlags;
 
 use super::Connection;
-use super::connection::ASK_FOR_REPORTS;
+use super::connection::{ASK_FOR_REPORTS, Greeting};
 use super::packet::{com, put_command};
 use crate::failure::Result;
 use crate::fields::text;
@@ -19,6 +19,10 @@ pub(super) const CHARACTER_SET: [&str; 3] = [
     "character_set_results",
     "collation_connection",
 ];
+
+/// The variables under which a prepared statement was parsed, and that it keeps.
+pub(super) const OF_PARSING: [&str; 3] =
+    ["character_set_client", "collation_connection", "sql_mode"];
 
 impl Connection {
     /// Reads session variables. The names must have only letters, digits and underscores.
@@ -65,7 +69,7 @@ impl Connection {
     /// Resets a server connection's session state from its last client, and sets that of the next client.
     pub(super) async fn restore(
         &mut self,
-        of_login: &Variables,
+        login: &Greeting,
         variables: &Variables,
         set_role: Option<&[u8]>,
         status: StatusFlags,
@@ -74,16 +78,28 @@ impl Connection {
         put_command(
             &mut self.peer,
             com::QUERY,
-            set_role.unwrap_or(&self.set_role),
+            set_role.unwrap_or(&login.set_role),
         );
-        self.response_to(com::RESET_CONNECTION).await?;
-        self.response_to(com::QUERY).await?;
+        let mut sent = vec![com::RESET_CONNECTION, com::QUERY];
+        if !self.database.is_ascii() {
+            put_command(&mut self.peer, com::QUERY, b"SET NAMES utf8mb4");
+            sent.push(com::QUERY);
+        }
+        // A reset keeps the database, but forgets its character set.
+        if !self.database.is_empty() {
+            put_command(&mut self.peer, com::INIT_DB, &self.database);
+            sent.push(com::INIT_DB);
+        }
+        for command in sent {
+            self.response_to(command).await?;
+        }
         self.prepared.clear();
         for script in self.scripts.clone() {
             self.run_script(&script).await?;
         }
         let assignments = String::from_iter(
-            of_login
+            login
+                .variables
                 .iter()
                 .chain(variables)
                 .map(|(name, value)| format!(",@@session.{name}={value}")),

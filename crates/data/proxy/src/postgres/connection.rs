@@ -27,12 +27,17 @@ use crate::shared::{Server, Shared};
 const ACCOUNT_DIGEST: &str =
     "COALESCE(pg_catalog.current_setting('quorate.account_digest', true), '')";
 
+const IDENTITY: &str = "(SELECT r.oid || ' ' || d.oid FROM pg_catalog.pg_roles r, pg_catalog.pg_database d \
+WHERE rolname = SESSION_USER AND datname = pg_catalog.current_database())";
+
 /// The part of a login's outcome that lasts for the client's session.
 #[derive(Clone)]
 pub(crate) struct Greeting {
     /// The `ParameterStatus` messages, except that of `application_name`.
     pub(super) parameters: Bytes,
     pub(super) defaults: Arc<Defaults>,
+    /// The OIDs of the user and the database, whose names others may get.
+    pub(super) identity: Bytes,
 }
 
 pub(crate) struct Connection {
@@ -54,6 +59,8 @@ impl Connection {
                 b"\n;",
                 b"SELECT pg_catalog.current_setting('max_connections'), ",
                 ACCOUNT_DIGEST.as_bytes(),
+                b",",
+                IDENTITY.as_bytes(),
                 b"\0",
             ],
         );
@@ -83,7 +90,7 @@ impl Connection {
                 _ => {}
             }
         }
-        let [connections_max, account_digest] = columns(&last_row)?;
+        let [connections_max, account_digest, identity] = columns(&last_row)?;
         Ok(Connection {
             peer,
             state: ServerState::new(init_query, report),
@@ -94,6 +101,7 @@ impl Connection {
                 greeting: Greeting {
                     parameters: parameters.freeze(),
                     defaults: Arc::new(defaults),
+                    identity: Bytes::copy_from_slice(identity),
                 },
             }),
             connections_max: text(connections_max)

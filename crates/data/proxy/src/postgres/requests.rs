@@ -102,8 +102,15 @@ impl Attached<'_> {
             }
             b'P' => {
                 let name = fields.string()?;
+                if self.is_taken(name) {
+                    self.stand_in(name, output);
+                    self.progress.due.push_back(Due::Hidden);
+                    output.extend_from_slice(message.whole);
+                    return Ok(());
+                }
                 let statement = Arc::new(Statement::new(name, fields.0)?);
                 self.session.statements.insert(name, statement.clone())?;
+                self.progress.unconfirmed.extend(statement.digest);
                 self.parse(statement.clone(), Some(name.to_vec()), output);
                 // Drivers keep the description of a named statement, even one that they got for a portal.
                 if !name.is_empty() {
@@ -118,6 +125,11 @@ impl Attached<'_> {
                 let closed = is_statement
                     .then(|| self.session.statements.remove(name))
                     .flatten();
+                if let Some(digest) = closed.as_ref().and_then(|it| it.digest) {
+                    self.server.statements.pop(&digest);
+                    self.progress.sent_in_batch.remove(&digest);
+                    self.close(&digest, output);
+                }
                 self.progress.due.push_back(Due::Close(
                     closed.map(|statement| (name.to_vec(), statement)),
                 ));
@@ -137,6 +149,26 @@ impl Attached<'_> {
         }
         output.extend_from_slice(message.whole);
         Ok(())
+    }
+
+    /// Whether the client certainly has a named statement of this name, so that the server must refuse another.
+    fn is_taken(&self, name: &[u8]) -> bool {
+        let progress = &self.progress;
+        self.session.statements.get(name).is_some_and(|statement| {
+            let is_confirmed = statement
+                .digest
+                .is_some_and(|it| !progress.unconfirmed.contains(&it));
+            is_confirmed && statement.serial > progress.dropped_at
+        })
+    }
+
+    /// Prepares an empty statement under the client's own name, for a request that the server must find it for. An empty statement
+    /// parses even in a failed transaction.
+    fn stand_in(&mut self, name: &[u8], output: &mut BytesMut) {
+        self.close(name, output);
+        put(output, b'P', &[name, b"\0\0\0\0"]);
+        self.progress.due.push_back(Due::Hidden);
+        self.progress.stand_ins += 1;
     }
 
     /// The statement itself, or the one that is parsed in its place to carry `lastval()`.
@@ -196,6 +228,7 @@ impl Attached<'_> {
                 .get(&digest)
                 .is_some_and(|serial| *serial >= statement.serial)
                 || self.progress.sent_in_batch.contains(&digest)
+                || self.progress.unconfirmed.contains(&digest)
         });
         if is_there {
             return Prepared::Ready(statement);
@@ -276,14 +309,11 @@ impl Attached<'_> {
             progress.sent_in_batch.clear();
             self.server.statements.clear();
         }
-        // The client's `DEALLOCATE` needs a prepared statement of that name on the server, so prepare an empty one. An empty
-        // statement parses even in a failed transaction.
         for name in &effects.deallocates {
-            if self.session.statements.remove(name).is_some() {
-                self.close(name, output);
-                put(output, b'P', &[name, b"\0\0\0\0"]);
-                self.progress.due.push_back(Due::Hidden);
-                self.progress.stand_ins += 1;
+            if let Some(statement) = self.session.statements.remove(name) {
+                self.server.forget(&statement);
+                self.close(statement.server_name(), output);
+                self.stand_in(name, output);
             }
         }
     }

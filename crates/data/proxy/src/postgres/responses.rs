@@ -143,6 +143,7 @@ impl Attached<'_> {
                 // A DEALLOCATE ALL may already be on its way.
                 let is_current = serial > self.progress.dropped_at;
                 if let Some(digest) = statement.digest {
+                    self.progress.unconfirmed.remove(&digest);
                     self.server
                         .statements
                         .put(digest, if is_current { serial } else { 0 });
@@ -170,6 +171,9 @@ impl Attached<'_> {
                     statement, name, ..
                 } => {
                     self.server.forget(&statement);
+                    progress
+                        .unconfirmed
+                        .retain(|it| Some(*it) != statement.digest);
                     if let Some(name) = name
                         && statements
                             .get(&name)

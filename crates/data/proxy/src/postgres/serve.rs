@@ -56,6 +56,10 @@ pub(super) async fn serve(
             other => other?,
         };
         let later = lease.connection().welcome();
+        if later.greeting.identity != welcome.greeting.identity {
+            lease.put_back();
+            return Err(Failure::AccountReplaced);
+        }
         if later.account_digest != welcome.account_digest
             && let Some(own) = welcome
                 .greeting

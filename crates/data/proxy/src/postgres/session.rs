@@ -183,10 +183,12 @@ pub(super) struct Progress {
     /// The statements whose Parse was sent since the last Sync. They count as prepared: if a Parse fails, the server skips their
     /// uses too.
     pub(super) sent_in_batch: HashSet<Digest>,
+    /// The statements whose Parse by the client has no response yet. Only the server knows whether they exist.
+    pub(super) unconfirmed: HashSet<Digest>,
     /// The Parse sequence number at the last DEALLOCATE ALL. Statements prepared before it are gone.
     pub(super) dropped_at: u64,
-    /// The number of empty statements that the proxy has prepared on the server, only so that the client's pending `DEALLOCATE`
-    /// finds their names.
+    /// The number of empty statements that the proxy has prepared on the server, only so that the client's `DEALLOCATE` or
+    /// second Parse finds their names.
     pub(super) stand_ins: usize,
     pub(super) needs_inspection: bool,
     pub(super) inspected: Settings,

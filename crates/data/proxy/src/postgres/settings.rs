@@ -17,15 +17,16 @@ pub(super) const UNSET: &str = "\0";
 /// `DISCARD ALL`, in a form that a transaction block allows.
 const RESET: &str = "RESET ROLE;RESET ALL;CLOSE ALL;DEALLOCATE ALL;UNLISTEN *;DISCARD TEMP;DISCARD SEQUENCES;SELECT pg_catalog.pg_advisory_unlock_all();";
 
-/// The query that reads a session's state. Its rows are names with values, which are UTF-8 in hex.
+/// The query that reads a session's state. Its rows are names with values, which are UTF-8 in hex. The role is given by its OID,
+/// since another role may get its name.
 pub(super) const INSPECTION: &str = "\
-SELECT pg_catalog.lower(unset), '00' FROM pg_catalog.string_to_table(pg_catalog.current_setting('quorate.unset_settings', true), ',') AS unset \
+SELECT pg_catalog.lower(unset COLLATE \"C\"), '00' FROM pg_catalog.string_to_table(pg_catalog.current_setting('quorate.unset_settings', true), ',') AS unset \
 UNION ALL SELECT n, pg_catalog.encode(pg_catalog.convert_to(v, 'UTF8'), 'hex') FROM (\
 SELECT name, pg_catalog.current_setting(name) FROM pg_catalog.pg_settings WHERE source = 'session' AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable') \
-UNION ALL SELECT pg_catalog.lower(custom), pg_catalog.current_setting(custom) \
+UNION ALL SELECT pg_catalog.lower(custom COLLATE \"C\"), CASE WHEN custom = 'role' AND pg_catalog.current_setting('role') <> 'none' \
+  THEN (SELECT oid::pg_catalog.text FROM pg_catalog.pg_roles WHERE rolname = CURRENT_USER) ELSE pg_catalog.current_setting(custom) END \
   FROM pg_catalog.string_to_table(pg_catalog.current_setting('quorate.custom_settings', true), ',') AS custom \
 UNION ALL SELECT ' ', '' WHERE pg_catalog.pg_my_temp_schema() <> 0 \
-UNION ALL SELECT 'role', NULLIF(pg_catalog.current_setting('role'), 'none') \
 UNION ALL SELECT '', 'temporary objects' WHERE EXISTS (SELECT FROM pg_catalog.pg_depend \
   WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND refobjid = pg_catalog.pg_my_temp_schema()) \
 UNION ALL SELECT '', 'an advisory lock' WHERE EXISTS (SELECT FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid()) \
@@ -92,6 +93,10 @@ pub(super) fn restoration(after_reset: &str, settings: &Settings, removes_custom
     let assignments = String::from_iter(ordered.into_iter().map(|(name, value)| {
         if name == APPLICATION_NAME && is_plain(value) {
             format!("SET {APPLICATION_NAME}='{value}';")
+        } else if let ("role", Ok(oid)) = (&**name, value.parse::<u32>()) {
+            format!(
+                "SELECT pg_catalog.set_config('role', pg_catalog.pg_get_userbyid({oid}), false);"
+            )
         } else {
             format!(
                 "SELECT pg_catalog.set_config({}, {}, false);",

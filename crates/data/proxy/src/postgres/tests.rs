@@ -170,6 +170,13 @@ fn only_a_changed_report_is_inspected_and_a_server_without_reports_pins() {
 }
 
 #[test]
+fn a_statement_whose_parse_may_be_skipped_is_not_prepared_by_the_proxy() {
+    let mut rig = Rig::new();
+    let pipeline = ["E", "Ps\0insert\0\0\0", "S", "B\0s\0", "E", "S"];
+    assert_eq!(rig.request(&pipeline), "ECPDSBES");
+}
+
+#[test]
 fn a_failed_parse_leaves_no_statement() {
     let mut rig = Rig::new();
     rig.request(&["Ps\0wrong\0\0\0", "S"]);
