@@ -66,6 +66,8 @@ def test_services_ask_for_their_callers_rights_on_the_key(region, kms):
         (user.api("elasticache").create_snapshot, {"SnapshotName": "a", "KmsKeyId": key}),
     ]:
         assert key in denied(call, **asked), call
+    user.may(services, allow("kms:GenerateDataKey", key))
+    secrets.put_secret_value(SecretId="token", SecretString="x")
     user.may(services, allow("kms:*", key, {"StringLike": {"kms:ViaService": "*.us-east-1.amazonaws.com"}}))
     assert tables.get_item(TableName="orders", Key=item, ConsistentRead=True)["Item"] == item
     assert secrets.get_secret_value(SecretId="token")["SecretString"] == "x"

@@ -17,6 +17,8 @@ enum Source {
     Caller,
     Account,
     CalledVia,
+    CalledViaFirst,
+    CalledViaLast,
     CurrentTime,
     EpochTime,
     PrincipalArn,
@@ -35,7 +37,9 @@ enum Source {
 #[rustfmt::skip]
 const GLOBAL: &[(Source, &[&str])] = &[
     (Source::Account, &["PrincipalAccount", "ResourceAccount"]),
-    (Source::CalledVia, &["CalledVia", "CalledViaFirst", "CalledViaLast"]),
+    (Source::CalledVia, &["CalledVia"]),
+    (Source::CalledViaFirst, &["CalledViaFirst"]),
+    (Source::CalledViaLast, &["CalledViaLast"]),
     (Source::CurrentTime, &["CurrentTime"]),
     (Source::EpochTime, &["EpochTime"]),
     (Source::PrincipalArn, &["PrincipalArn"]),
@@ -90,7 +94,7 @@ impl Key {
         {
             Some((source, _)) => *source,
             None if name == "kms:calleraccount" => Source::Account,
-            None if is_missing && service == "aws" => Source::Caller,
+            None if is_missing && service == "aws" && !rest.contains('/') => Source::Caller,
             None if is_missing => Source::Request,
             None if OF_SERVICES
                 .iter()
@@ -159,7 +163,16 @@ impl Facts<'_> {
         } = *self;
         let one: Option<Cow<'_, str>> = match (key.source, &permissions.principal) {
             (Source::Request, _) => return listed(&need.keys, key),
-            (Source::CalledVia, _) if need.via.is_some() => need.via.as_ref().map(Cow::from),
+            // The caller may itself be a service, such as a stack, that acts for a user.
+            (Source::CalledVia, _) => {
+                let mut chain = listed(&permissions.keys, key);
+                chain.extend(need.via.as_ref().map(Cow::from));
+                return chain;
+            }
+            (Source::CalledViaFirst, _) => listed(&permissions.keys, key)
+                .pop()
+                .or(need.via.as_ref().map(Cow::from)),
+            (Source::CalledViaLast, _) if need.via.is_some() => need.via.as_ref().map(Cow::from),
             (Source::ViaService, _) => listed(&permissions.keys, key)
                 .pop()
                 .or_else(|| Some(need.via.is_some().to_string().into())),
@@ -179,7 +192,7 @@ impl Facts<'_> {
             (Source::PrincipalType, _) => Some("User".into()),
             (Source::PrincipalIsService, _) => Some("false".into()),
             (Source::UserId, _) => Some(Cow::from(&permissions.id)),
-            (Source::Caller | Source::CalledVia | Source::UserName, _) => {
+            (Source::Caller | Source::CalledViaLast | Source::UserName, _) => {
                 return listed(&permissions.keys, key);
             }
         };

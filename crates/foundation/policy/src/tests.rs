@@ -253,6 +253,81 @@ fn a_step_has_its_service_and_its_region() {
 }
 
 #[test]
+fn a_step_of_a_stacks_call_has_both_services_in_order() {
+    let step = Need::new("kms:Decrypt", "*").via("dynamodb");
+    for (key, service, holds) in [
+        ("aws:CalledVia", "cloudformation", true),
+        ("aws:CalledVia", "dynamodb", true),
+        ("aws:CalledViaFirst", "cloudformation", true),
+        ("aws:CalledViaFirst", "dynamodb", false),
+        ("aws:CalledViaLast", "cloudformation", false),
+        ("aws:CalledViaLast", "dynamodb", true),
+    ] {
+        let condition =
+            json!({"ForAnyValue:StringEquals": {key: format!("{service}.amazonaws.com")}});
+        let mut stack = session(&[json!({ "Condition": condition })]);
+        stack
+            .keys
+            .push((key.into(), "cloudformation.amazonaws.com".into()));
+        assert_eq!(allows(&stack, &step), holds, "{key} {service}");
+    }
+}
+
+#[test]
+fn a_sufficient_resource_spares_an_allow_of_its_action_but_no_deny() {
+    let (usual, other) = ("arn:aws:rds:::usual", "arn:aws:rds:::other");
+    let needs = [
+        Need::new("rds:Describe", usual),
+        Need::new("rds:Describe", other).demanding(Demand::Sufficient),
+    ];
+    let deny = |resource| json!({"Effect": "Deny", "Resource": resource});
+    for (statements, holds) in [
+        (vec![json!({ "Resource": usual })], true),
+        (vec![json!({ "Resource": other })], true),
+        (vec![json!({"Resource": "arn:aws:rds:::third"})], false),
+        (vec![json!({}), deny(usual)], false),
+        (vec![json!({}), deny(other)], false),
+    ] {
+        let verdict = session(&statements).evaluate_all(&needs, &Circumstances::default());
+        assert_eq!(verdict.is_ok(), holds, "{statements:?}");
+    }
+}
+
+#[test]
+fn a_missing_key_gets_a_warning_wherever_it_could_matter() {
+    let on_vpc = json!({"Null": {"aws:SourceVpc": "false"}});
+    for (kind, statement, warns) in [
+        (Kind::Identity, json!({ "Condition": on_vpc }), true),
+        (
+            Kind::Identity,
+            json!({"Resource": "arn:${aws:SourceVpc}"}),
+            true,
+        ),
+        (
+            Kind::Identity,
+            json!({"Condition": {"Null": {"aws:SourceIp": "false"}}}),
+            false,
+        ),
+        (
+            Kind::Key,
+            json!({"Principal": "*", "Condition": on_vpc}),
+            true,
+        ),
+        (
+            Kind::Key,
+            json!({"Principal": {"Service": "logs.amazonaws.com"}, "Condition": on_vpc}),
+            false,
+        ),
+    ] {
+        assert_eq!(
+            policy(kind, &statement).1.warning().is_some(),
+            warns,
+            "{statement}"
+        );
+    }
+}
+
+#[test]
 fn a_policy_asks_for_every_key_that_it_reads() {
     use crate::Depth;
     for (key, value, depth) in [

@@ -191,6 +191,11 @@ fn session_of(request: &Request<'_>, role: &Entity) -> Result<Session> {
         "A session has at most 10 managed policies.",
     )?;
     if let Some(before) = before {
+        if before.source.is_some() && session.source.is_some() && before.source != session.source {
+            return Err(IamError::Denied(
+                "The source identity is already set for this assume role session.".into(),
+            ));
+        }
         let is_inherited = |key: &String| before.transitive.contains(&key.to_ascii_lowercase());
         require(
             !session.tags.keys().any(is_inherited),

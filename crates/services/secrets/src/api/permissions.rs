@@ -8,7 +8,7 @@ use quorate_wire::model::Operations;
 use serde_json::{Value, json};
 
 use quorate_kms::Via;
-use quorate_wire::access::Need;
+use quorate_wire::access::{Demand, Need};
 use quorate_wire::client::text;
 
 use super::service::{CURRENT, Request};
@@ -67,8 +67,17 @@ impl Request<'_> {
             service: "secretsmanager",
             context: &[("SecretARN", arn.as_str())],
         };
+        let mut present = via.needs(view, key, operations)?;
+        // A new value under the same key is not decrypted, and the CDK's `grantWrite` allows no more.
+        if matches!(operation, Op::PutSecretValue | Op::UpdateSecret)
+            && self.input.kms_key_id.get().is_none()
+        {
+            for need in present.iter_mut().filter(|it| it.action == "kms:Decrypt") {
+                need.demand = Demand::NoDeny;
+            }
+        }
         Ok([
-            via.needs(view, key, operations)?,
+            present,
             via.needs(view, self.input.kms_key_id.text(), WRITE)?,
         ]
         .concat())

@@ -60,7 +60,13 @@ pub(super) fn needs(
         .unwrap_or("*");
     let own = on(context, operation, named);
     Ok(match operation {
-        Op::ListBackups => vec![on(context, operation, "*")],
+        Op::ListBackups => {
+            let backups = Need::new(own.action, own.resource + "/backup/*");
+            vec![
+                on(context, operation, "*"),
+                backups.demanding(Demand::Sufficient),
+            ]
+        }
         Op::ListStreams => vec![Need::new(own.action, own.resource + "/stream/*")],
         Op::GetRecords => {
             let stream = iterated_stream(context, text(&body[m::ShardIterator]))?;
@@ -134,7 +140,8 @@ pub(super) fn needs(
             needs.push(target.clone());
             if operation == Op::RestoreTableFromBackup {
                 let own = target.for_action("dynamodb:RestoreTableFromBackup");
-                needs.push(own.demanding(Demand::AllowIfStrict));
+                // AWS's reference lists the table, but SAM's policy for restores does without it.
+                needs.push(own.demanding(Demand::NoDeny));
             }
             needs.extend(FILLING.map(|action| step(&target, action)));
             needs.extend(attaching(
