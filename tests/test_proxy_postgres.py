@@ -6,8 +6,9 @@ import struct
 import pytest
 from psycopg.pq import DiagnosticField
 
+from harness.aws import MASTER, PASSWORD
 from harness.matrix import ENGINES, open_site
-from harness.proxies import Proxy, pool_of, value
+from harness.proxies import Proxy, credentials, pool_of, value
 
 pytestmark = [pytest.mark.rotates("runs on two versions"), pytest.mark.takes_turns("site")]
 
@@ -81,6 +82,42 @@ def test_a_name_is_taken_until_its_statement_is_closed(proxy):
         one.execute("deallocate named")
         end.prepare(b"named", b"select 3")
         assert end.exec_prepared(b"named", []).get_value(0, 0) == b"3"
+
+
+def test_a_routines_plan_has_no_constant_of_another_client(proxy):
+    proxy.direct.ask(
+        "create function own_tenant() returns text immutable return current_setting('shop.own');"
+        "create function shown() returns text language plpgsql as $$ begin return own_tenant(); end $$"
+    )
+    with proxy.database.connect() as one, proxy.database.connect() as other:
+        for tenant, connection in enumerate((one, other)):
+            connection.execute(f"set shop.own = {tenant}")
+        assert [value(connection, "select shown()") for connection in (one, other, one)] == ["0", "1", "0"]
+
+
+def test_a_revoked_role_is_not_that_of_a_new_login(proxy):
+    proxy.direct.ask(f"create role tenant; create user clerk password '{PASSWORD}' in role tenant")
+    proxy.direct.ask(f"grant tenant to {MASTER}; alter role clerk set role = tenant")
+    proxy.secrets.put_secret_value(SecretId=proxy.secret, SecretString=credentials("clerk"))
+    by_option = {"user": "clerk", "options": "-c role=tenant"}
+    for login in ({"user": "clerk"}, by_option):
+        assert proxy.database.one("select current_user", **login) == "tenant"
+        proxy.direct.ask("revoke tenant from clerk")
+        if login is by_option:
+            with proxy.fails("permission denied to set role"):
+                proxy.database.connect(**login)
+        else:
+            assert proxy.database.one("select current_user", **login) == "clerk"
+        proxy.direct.ask("grant tenant to clerk")
+
+
+def test_a_statement_is_not_read_again_under_other_rules_for_strings(proxy):
+    with proxy.database.connect() as one:
+        one.pgconn.prepare(b"escaped", rb"select 'a\nb'")
+        one.execute("set standard_conforming_strings = off")
+        proxy.database.ask("select 1")
+        assert one.pgconn.exec_prepared(b"escaped", []).error_field(DiagnosticField.SQLSTATE) == b"0A000"
+        assert value(one, "select 1") == 1
 
 
 def test_a_function_of_an_extension_that_keeps_state_pins(proxy):

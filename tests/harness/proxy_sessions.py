@@ -87,7 +87,7 @@ POSTGRES = Dialect(
         "set local app.brief = '{me}'",
         "select set_config('app.only_{n}', '{me}', true)",
         "reset app.only_{n}",
-        "select array(select current_setting('app.' || n, true) from unnest('{{brief,only_1,only_2,only_3}}'::text[]) n)",
+        "select current_setting('app.' || n, true) from unnest('{{brief,only_1,only_2,only_3}}'::text[]) n",
         "savepoint s",
         "rollback to s",
         "selec",

@@ -26,6 +26,7 @@
 #define PGC_S_DEFAULT 0
 #define PGC_S_GLOBAL 5
 #define PGC_S_DATABASE_USER 8
+#define PGC_S_CLIENT 9
 #define PGC_S_OVERRIDE 10
 #define GUC_NO_SHOW_ALL 0x4
 #define GUC_REPORT (PG_MAJOR >= 16 ? 0x40 : 0x10)
@@ -93,6 +94,8 @@ static const char *const STATEFUL_SCHEMAS[] = {"dbms_", "plvdate", "plvsubst", "
 static const char *const STATEFUL_LANGUAGES[] = {"plperl.use_strict", "pltcl.start_proc", NULL};
 
 static bool reports_session, has_session_report, has_stateful_language;
+/* Whether the login has set something that needs a privilege, such as a role. */
+static bool has_privileged_login;
 static char *unused_report, *unused_custom, *unused_unset, *unused_login, *unused_digest;
 static unsigned objects_made, pins_made, sequence_reads;
 static char last_value[24] = "-";
@@ -126,6 +129,13 @@ static bool is_unset(const Setting *setting)
 static bool is_of_login(const Setting *setting)
 {
 	return setting->context == PGC_USERSET && setting->source >= PGC_S_GLOBAL && setting->source <= PGC_S_DATABASE_USER;
+}
+
+static bool is_privileged_at_login(const Setting *setting)
+{
+	if (strcmp(setting->name, "role") == 0)
+		return setting->source >= PGC_S_GLOBAL && setting->source <= PGC_S_CLIENT;
+	return setting->source == PGC_S_CLIENT && setting->context != PGC_USERSET && setting->context != PGC_BACKEND;
 }
 
 /* FNV-1a, with the text's final zero. */
@@ -244,10 +254,13 @@ static const char *show_account_digest(void)
 		" THEN '' ELSE '!' END || encode(sha256(convert_to(ROW(r.oid, d.oid, rolname, rolpassword, rolconnlimit, datconnlimit,"
 		"  pg_has_role(r.oid, to_regrole('rds_iam'), 'MEMBER'),"
 		"  ARRAY(SELECT s FROM pg_db_role_setting s WHERE setrole IN (0, r.oid) AND setdatabase IN (0, d.oid) ORDER BY setrole, setdatabase)"
-		" )::text, getdatabaseencoding())), 'hex') FROM pg_authid r, pg_database d WHERE r.oid = %u AND d.oid = %u";
+		"  %s)::text, getdatabaseencoding())), 'hex') FROM pg_authid r, pg_database d WHERE r.oid = %u AND d.oid = %u";
+	const char *privileges =
+		", rolsuper, ARRAY(SELECT m FROM pg_auth_members m ORDER BY roleid, member, grantor),"
+		" ARRAY(SELECT p::text FROM pg_parameter_acl p ORDER BY oid), ARRAY(SELECT ROW(oid, rolname, rolinherit) FROM pg_authid ORDER BY oid)";
 	Origin from = elevate();
 
-	SPI_execute(psprintf(query, GetSessionUserId(), MyDatabaseId), false, 1);
+	SPI_execute(psprintf(query, has_privileged_login ? privileges : "", GetSessionUserId(), MyDatabaseId), false, 1);
 	snprintf(digest, sizeof digest, "%s", SPI_processed ? SPI_getvalue(SPI_tuptable->rows[0], SPI_tuptable->description, 1) : "!");
 	go_back(from);
 	return digest;
@@ -284,6 +297,7 @@ static void read_last_value(void)
 static void define_session_report(void)
 {
 	has_session_report = true;
+	has_privileged_login = *names_of(is_privileged_at_login) != '\0';
 	DefineCustomStringVariable(SESSION_REPORT, "What the session's transactions have left in it.", NULL, &unused_report, "",
 							   PGC_INTERNAL, GUC_NO_SHOW_ALL | GUC_REPORT, NULL, NULL, show_session);
 	DefineCustomStringVariable("quorate.custom_settings", "The session's settings that no module defines.", NULL, &unused_custom, "",

@@ -229,8 +229,16 @@ impl Effects {
             "resource" | "authorization" => {
                 self.pin = Some("SET RESOURCE GROUP or SESSION AUTHORIZATION")
             }
-            "timestamp" | "insert_id" | "rand_seed1" | "rand_seed2" | "gtid_next" | "profiling"
-            | "optimizer_trace" => self.pin = Some("a variable that cannot be copied"),
+            "timestamp"
+            | "insert_id"
+            | "rand_seed1"
+            | "rand_seed2"
+            | "gtid_next"
+            | "profiling"
+            | "optimizer_trace"
+            | "system_versioning_asof"
+            | "character_set_database"
+            | "collation_database" => self.pin = Some("a variable that cannot be copied"),
             name if self.variables.len() < VARIABLES_MAX
                 && name
                     .bytes()

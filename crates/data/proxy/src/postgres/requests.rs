@@ -21,11 +21,13 @@ const DUE_MAX: usize = 1_000_000;
 const NO_STATEMENT: &[u8] = b"quorate: no statement";
 /// The name of the proxy's own statement. No client's has a NUL.
 const CARRIES_LASTVAL: &[u8] = b"\0lastval";
+const CHANGED_TEXT: &[u8] = b"SERROR\0VERROR\0C0A000\0MRDS Proxy cannot prepare this statement again, because client_encoding or \
+standard_conforming_strings has changed.\0RRevalidateCachedQuery\0\0";
 
 /// The state of a client's prepared statement on its server connection.
 enum Prepared {
     Absent,
-    /// It has been parsed again, and the server has yet to describe it.
+    /// It has been parsed again and the server has yet to describe it, or it is about to be refused.
     Checking,
     Ready(Arc<Statement>),
 }
@@ -42,9 +44,9 @@ impl Attached<'_> {
         }
         self.progress.has_begun = true;
         self.progress.is_unsynced |= matches!(message.tag, b'P' | b'B' | b'D' | b'C' | b'E');
-        if std::mem::take(&mut self.progress.has_changed_result) {
+        if let Some(error) = self.progress.refusal.take() {
             put(output, b'D', &[b"S", NO_STATEMENT, b"\0"]);
-            self.progress.due.push_back(Due::Refusal);
+            self.progress.due.push_back(Due::Refusal(error));
             return Ok(true);
         }
         let mut fields = Fields(message.body);
@@ -108,7 +110,7 @@ impl Attached<'_> {
                     output.extend_from_slice(message.whole);
                     return Ok(());
                 }
-                let statement = Arc::new(Statement::new(name, fields.0)?);
+                let statement = Arc::new(Statement::new(name, fields.0, &self.session.settings)?);
                 self.session.statements.insert(name, statement.clone())?;
                 self.progress.unconfirmed.extend(statement.digest);
                 self.parse(statement.clone(), Some(name.to_vec()), output);
@@ -182,7 +184,11 @@ impl Attached<'_> {
             && let Some(sql) = self.with_carried_lastval(&statement.effects, definition.string()?)
         {
             let definition = [&sql[..], b"\0", definition.0].concat();
-            let carrying = Arc::new(Statement::new(CARRIES_LASTVAL, &definition)?);
+            let carrying = Arc::new(Statement::new(
+                CARRIES_LASTVAL,
+                &definition,
+                &self.session.settings,
+            )?);
             self.parse(carrying.clone(), None, output);
             return Ok(carrying);
         }
@@ -232,6 +238,10 @@ impl Attached<'_> {
         });
         if is_there {
             return Prepared::Ready(statement);
+        }
+        if statement.is_misread_under(&self.session.settings) {
+            self.progress.refusal = Some(CHANGED_TEXT);
+            return Prepared::Checking;
         }
         self.parse(statement.clone(), None, output);
         if statement.description.get().is_none() {

@@ -52,8 +52,8 @@ impl Attached<'_> {
                 self.on_description(message)?;
                 return Ok(false);
             }
-            (Some(Due::Refusal), b'E') => {
-                put(to_client, b'E', &[CHANGED_RESULT]);
+            (Some(Due::Refusal(error)), b'E') => {
+                put(to_client, b'E', &[error]);
                 return Ok(false);
             }
             (_, b'1' | b'3') => return self.on_completion(),
@@ -123,7 +123,7 @@ impl Attached<'_> {
             columns: columns.clone(),
         });
         if *is_check && known.columns != columns {
-            progress.has_changed_result = true;
+            progress.refusal = Some(CHANGED_RESULT);
             self.server.forget(statement);
             progress
                 .sent_in_batch

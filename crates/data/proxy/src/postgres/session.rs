@@ -134,8 +134,9 @@ pub(super) enum Due {
         /// Whether the client's next message waits until the result's columns have been compared.
         is_check: bool,
     },
-    /// The error that the proxy has provoked, so that the server fails the batch of a statement whose result has changed.
-    Refusal,
+    /// The error that the proxy has provoked, so that the server fails the batch of a statement that cannot be prepared again.
+    /// The client gets this error in its place.
+    Refusal(&'static [u8]),
     Sync,
     Query,
     Restoration,
@@ -169,8 +170,8 @@ pub(super) struct Progress {
     pub(super) awaits_restoration: bool,
     /// Whether the server has sent an error since its last ReadyForQuery.
     pub(super) has_failed: bool,
-    /// Whether the statement of the client's waiting message has other result columns than when the client prepared it.
-    pub(super) has_changed_result: bool,
+    /// The error for the client's waiting message, whose statement cannot be prepared again as it was.
+    pub(super) refusal: Option<&'static [u8]>,
     pub(super) is_closed: bool,
     /// Whether a transaction was open at the last ReadyForQuery.
     pub(super) in_transaction: bool,

@@ -14,8 +14,8 @@ pub(super) const TEMPORARY_SCHEMA: &str = " ";
 /// The value of a custom setting that the session has used, and that has no value now. No real value has a NUL.
 pub(super) const UNSET: &str = "\0";
 
-/// `DISCARD ALL`, in a form that a transaction block allows.
-const RESET: &str = "RESET ROLE;RESET ALL;CLOSE ALL;DEALLOCATE ALL;UNLISTEN *;DISCARD TEMP;DISCARD SEQUENCES;SELECT pg_catalog.pg_advisory_unlock_all();";
+/// `DISCARD ALL`, in a form that a transaction block allows. The plans of routines have constants from their first caller's settings.
+const RESET: &str = "RESET ROLE;RESET ALL;CLOSE ALL;DEALLOCATE ALL;UNLISTEN *;DISCARD PLANS;DISCARD TEMP;DISCARD SEQUENCES;SELECT pg_catalog.pg_advisory_unlock_all();";
 
 /// The query that reads a session's state. Its rows are names with values, which are UTF-8 in hex. The role is given by its OID,
 /// since another role may get its name.

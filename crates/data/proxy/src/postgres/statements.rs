@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use ring::digest;
 
 use super::effects::Effects;
+use super::settings::Settings;
 use crate::failure::{Failure, Result};
 use crate::fields::Fields;
 
@@ -51,13 +52,19 @@ pub(super) struct Statement {
     pub(super) definition: Vec<u8>,
     pub(super) effects: Effects,
     pub(super) description: OnceLock<Description>,
+    /// The session's settings when the client prepared it.
+    settings: Arc<Settings>,
     /// The sequence number of the client's Parse. An older copy on a server is not reused: the client may have prepared it again
     /// after a schema change.
     pub(super) serial: u64,
 }
 
 impl Statement {
-    pub(super) fn new(name: &[u8], definition: &[u8]) -> Result<Statement> {
+    pub(super) fn new(
+        name: &[u8],
+        definition: &[u8],
+        settings: &Arc<Settings>,
+    ) -> Result<Statement> {
         let digest = (!name.is_empty()).then(|| {
             let mut digest = Digest::default();
             let hash = digest::digest(&digest::SHA256, name);
@@ -70,6 +77,7 @@ impl Statement {
             definition: definition.to_vec(),
             effects: Effects::of(Fields(definition).string()?),
             description: OnceLock::new(),
+            settings: settings.clone(),
             serial: next_serial(),
         })
     }
@@ -83,6 +91,14 @@ impl Statement {
             sql,
             self.description.get().map_or(given, |it| &it.parameters),
         )
+    }
+
+    /// Whether a server would read other characters in the SQL under these settings. It never reads a statement's text twice.
+    pub(super) fn is_misread_under(&self, settings: &Settings) -> bool {
+        let has_changed = |name: &str| self.settings.get(name) != settings.get(name);
+        let (sql, _) = self.parts();
+        (has_changed("client_encoding") && !sql.is_ascii())
+            || (has_changed("standard_conforming_strings") && sql.contains(&b'\\'))
     }
 
     pub(super) fn server_name(&self) -> &[u8] {
