@@ -109,7 +109,11 @@ def test_a_step_needs_an_allow_only_in_strict_mode(region, make_region):
     strict = make_region(policies="strict")
     strict.start()
     assert "CreateSecret" in denied(create(strict), **cluster)
-    create(strict, allow("secretsmanager:CreateSecret secretsmanager:TagResource"))(**cluster)
+    of_cluster = {"StringLike": {"aws:RequestTag/aws:rds:primaryDBClusterArn": arn("rds", "cluster:*")}}
+    may_create = allow("secretsmanager:CreateSecret secretsmanager:TagResource", "*", of_cluster)
+    assert "alias/aws/secretsmanager" in denied(create(strict, may_create, deny("kms:*")), **cluster)
+    create(region, deny("kms:*"))(**cluster | {"DBClusterIdentifier": "unkeyed"})
+    create(strict, may_create)(**cluster)
     strict.stop()
 
 

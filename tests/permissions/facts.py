@@ -45,7 +45,7 @@ _FURTHER = {
 
 def _plain_calls(service, operation):
     """A call for each kind of resource that each member can name, in each spelling."""
-    if service == "dynamodb" and operation in items.ITEM_OPERATIONS or operation == "ImportTable":
+    if (service == "dynamodb" and operation in items.ITEM_OPERATIONS) or operation == "ImportTable":
         return [drawer(service, operation)(Random(seed), MINE) for seed in range(DRAWS)]
     aimed = [
         build(service, operation, EAST, member, Ref(kind, MINE, EAST, spelling))
@@ -57,7 +57,7 @@ def _plain_calls(service, operation):
 
 
 def _calls(service, operation):
-    """The plain calls, each also with tags, and the first with each further member in turn."""
+    """The plain calls, and then with each further member in turn: all of them for tags and DynamoDB's choices."""
     plain, shapes = _plain_calls(service, operation), members(service, operation)
     further = [name for name in shapes if name not in slots_of(service, operation)]
     if service in ("dynamodb", "rds-data"):
@@ -67,7 +67,8 @@ def _calls(service, operation):
     for more in _FURTHER.get(operation, ()):
         yield replace(plain[0], arguments=plain[0].arguments | more)
     for name in further:
-        for call in plain if name.lower() == "tags" or service == "dynamodb" and shapes[name].metadata else plain[:1]:
+        is_for_all = name.lower() == "tags" or (service == "dynamodb" and "enum" in shapes[name].metadata)
+        for call in plain if is_for_all else plain[:1]:
             yield replace(call, arguments={name: sample(shapes[name])} | call.arguments)
 
 

@@ -1,4 +1,4 @@
-"""The least policy that AWS documents for a call. It must suffice, and so must none of its parts."""
+"""The least policy that AWS documents for a call. It must suffice, and none of its parts may."""
 
 import re
 from collections import defaultdict
@@ -97,7 +97,7 @@ def least_policy(call, arns):
 
 
 class LeastCaller:
-    """Makes a sequence's first call without each action in turn, and then with all. The administrator makes the rest."""
+    """Makes a sequence's first call without each action in turn, then with all. The administrator makes the rest."""
 
     def __init__(self, world, call):
         refs = {it.spelled("name") for it in symbols(call.arguments) if isinstance(it, Ref)}

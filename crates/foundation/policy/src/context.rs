@@ -85,17 +85,19 @@ impl Key {
                     rest == known || (known.ends_with(['/', ':']) && rest.starts_with(&known))
                 })
         };
-        let is_missing = MISSING
+        let is_listed = MISSING
             .iter()
             .any(|(own, keys)| *own == service && is_among(keys));
+        // Services have further keys for a resource's tags.
+        let is_missing = is_listed || rest.contains("/aws:cloudformation:");
         let source = match GLOBAL
             .iter()
             .find(|(_, names)| service == "aws" && is_among(names))
         {
             Some((source, _)) => *source,
             None if name == "kms:calleraccount" => Source::Account,
-            None if is_missing && service == "aws" && !rest.contains('/') => Source::Caller,
-            None if is_missing => Source::Request,
+            None if is_listed && service == "aws" && !rest.contains('/') => Source::Caller,
+            None if is_listed => Source::Request,
             None if OF_SERVICES
                 .iter()
                 .any(|(own, keys)| *own == service && !is_among(keys)) =>
@@ -181,7 +183,9 @@ impl Facts<'_> {
                 .ok()
                 .map(|at| at.to_string().into()),
             (Source::Region, _) => Some(need.region.as_deref().unwrap_or(call.region).into()),
-            (Source::SecureTransport, _) => Some(call.is_secure.to_string().into()),
+            (Source::SecureTransport, _) => {
+                Some((call.is_secure || need.via.is_some()).to_string().into())
+            }
             (Source::Address, _) => call.source.map(|ip| ip.to_canonical().to_string().into()),
             (Source::UserAgent, _) => call.user_agent.map(Cow::from),
             (Source::Account, _) => Some(Cow::from(&permissions.account)),

@@ -32,6 +32,8 @@ pub enum Demand {
     AllowIfStrict,
     /// No Allow is required, as at AWS. Only a Deny refuses.
     NoDeny,
+    /// As `NoDeny`, but only with `policies = "strict"`. Otherwise a broad Deny would stop work that earlier releases allowed.
+    NoDenyIfStrict,
     /// As `NoDeny`, and an Allow spares those of the same action on the call's other resources. AWS asks for this resource, where
     /// earlier Quorate releases asked for another.
     Sufficient,

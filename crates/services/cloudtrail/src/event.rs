@@ -6,7 +6,7 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use quorate_base::{AccountId, RegionName, UnixMillis};
-use quorate_policy::{Circumstances, Need, Permissions, Principal};
+use quorate_policy::{Circumstances, Demand, Need, Permissions, Principal};
 use quorate_wire::access::{Effect, Operation};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::Call;
@@ -158,6 +158,7 @@ impl Event {
         let mut seen = BTreeSet::new();
         let arns = needs
             .iter()
+            .filter(|need| need.demand != Demand::NoDenyIfStrict)
             .map(|need| &need.resource)
             .filter(|arn| *arn != "*" && seen.insert(*arn));
         self.body["resources"] = arns

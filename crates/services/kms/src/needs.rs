@@ -91,7 +91,7 @@ impl Via<'_> {
     /// The operations that a caller needs to encrypt a resource with a KMS key.
     pub const ATTACH: &'static [&'static str] = &["DescribeKey", "CreateGrant"];
 
-    /// The permissions that the caller needs on a KMS key. An AWS-managed key, or one that this region does not have, needs none.
+    /// The permissions that the caller needs on a KMS key. A default key, or one that this region does not have, needs none.
     ///
     /// # Errors
     /// When a record cannot be read.
@@ -109,6 +109,31 @@ impl Via<'_> {
             return Ok(Vec::new());
         };
         let need = |operation: &&str| Ok(self.describe(on_key(view, operation, &key)?));
+        operations.iter().map(need).collect()
+    }
+
+    /// The permissions on the service's default key, if `key` names no other. Its key policy allows everybody who comes through
+    /// the service, so only a Deny refuses.
+    #[must_use]
+    pub fn default_key_needs(
+        &self,
+        region: &str,
+        account: &str,
+        key: Option<&str>,
+        operations: &[&str],
+    ) -> Vec<Need> {
+        let alias = format!("alias/aws/{}", self.service);
+        if key.is_some_and(|name| !name.is_empty() && !name.ends_with(&alias)) {
+            return Vec::new();
+        }
+        let need = |operation: &&str| {
+            let need = Need::new(
+                format!("kms:{operation}"),
+                format!("arn:aws:kms:{region}:{account}:{alias}"),
+            );
+            let need = with_spec(need).key(keys::kms::ResourceAliases, [&alias]);
+            self.describe(need).demanding(Demand::NoDenyIfStrict)
+        };
         operations.iter().map(need).collect()
     }
 

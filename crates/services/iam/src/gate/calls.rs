@@ -242,8 +242,10 @@ impl Gate {
             if need.action == PASS_ROLE {
                 need = self.directory.with_role_tags(need).map_err(unavailable)?;
             }
-            if need.demand == Demand::AllowIfStrict && self.enforcement == Enforcement::Strict {
-                need.demand = Demand::Allow;
+            match (need.demand, self.enforcement == Enforcement::Strict) {
+                (Demand::AllowIfStrict, true) => need.demand = Demand::Allow,
+                (Demand::NoDenyIfStrict, false) => continue,
+                _ => {}
             }
             if !self.directory.is_delegated(&need, region.as_str()) {
                 complete.push(need);

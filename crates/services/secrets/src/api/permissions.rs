@@ -78,6 +78,12 @@ impl Request<'_> {
         }
         Ok([
             present,
+            via.default_key_needs(
+                self.call.region.as_str(),
+                self.call.account.as_str(),
+                key.or(self.input.kms_key_id.text()),
+                operations,
+            ),
             via.needs(view, self.input.kms_key_id.text(), WRITE)?,
         ]
         .concat())

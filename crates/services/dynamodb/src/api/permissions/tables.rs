@@ -241,11 +241,17 @@ fn attaching(
     table: &Need,
     specification: &Value,
 ) -> Result<Vec<Need>, ApiError> {
-    Ok(encrypted(context, table).via().needs(
-        context.catalog().view(),
+    let (encrypted, key) = (
+        encrypted(context, table),
         specification["KMSMasterKeyId"].as_str(),
-        Via::ATTACH,
-    )?)
+    );
+    let via = encrypted.via();
+    let mut needs = via.needs(context.catalog().view(), key, Via::ATTACH)?;
+    if specification["Enabled"] == true {
+        let (region, account) = (context.region.name.as_str(), context.account.as_str());
+        needs.extend(via.default_key_needs(region, account, key, Via::ATTACH));
+    }
+    Ok(needs)
 }
 
 /// The permissions needed on replicas, which are tables of other regions. Source: "Using IAM with global tables" in the developer

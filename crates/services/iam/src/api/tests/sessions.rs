@@ -186,7 +186,12 @@ async fn a_chain_of_roles_keeps_only_transitive_tags_and_the_source_identity() {
     assert_eq!(keys["aws:SourceIdentity"], "ada");
     assert!(keys["aws:PrincipalTag/shift"].is_null());
     let renaming = parameters(&[("SourceIdentity", "bob")]);
-    assert!(second.ask("AssumeRole", &renaming).await.contains("already set"));
+    assert!(
+        second
+            .ask("AssumeRole", &renaming)
+            .await
+            .contains("already set")
+    );
     let replacing = parameters(&[
         ("Tags.member.1.Key", "TEAM"),
         ("Tags.member.1.Value", "blue"),

@@ -49,14 +49,32 @@ impl Gathered<'_> {
                 Via::ATTACH,
             )?);
         }
+        let (region, account) = (context.region.name.as_str(), context.account.as_str());
+        if params.flag(m::StorageEncrypted)? {
+            let key = params.text(m::KmsKeyId);
+            self.steps
+                .extend(VIA.default_key_needs(region, account, key, Via::ATTACH));
+        }
         if params.flag(m::ManageMasterUserPassword)? {
-            let name = if self.action.name().contains("Cluster") {
-                "rds!cluster-*"
+            let (name, arn_tag) = if self.action.name().contains("Cluster") {
+                ("rds!cluster-*", "aws:rds:primaryDBClusterArn")
             } else {
-                "rds!db-*"
+                ("rds!db-*", "aws:rds:primaryDBInstanceArn")
             };
             let arn = quorate_secrets::arn(&context.region.name, context.account, name);
-            let creation = Need::new("secretsmanager:CreateSecret", arn)
+            let via = Via {
+                service: "secretsmanager",
+                context: &[("SecretARN", &arn)],
+            };
+            let (key, writes) = (
+                params.text(m::MasterUserSecretKmsKeyId),
+                ["Decrypt", "GenerateDataKey"],
+            );
+            self.steps
+                .extend(via.source_needs(context.catalog().view(), key, &writes)?);
+            self.steps
+                .extend(via.default_key_needs(region, account, key, &writes));
+            let creation = Need::new("secretsmanager:CreateSecret", &arn)
                 .key(keys::secretsmanager::Name, [name])
                 .key(
                     keys::secretsmanager::KmsKeyId,
@@ -65,6 +83,11 @@ impl Gathered<'_> {
             let mut tags =
                 TagMap::from_iter(context.tags()?.into_iter().map(|tag| (tag.key, tag.value)));
             tags.insert("aws:secretsmanager:owningService".into(), "rds".into());
+            tags.extend(
+                self.own
+                    .first()
+                    .map(|it| (arn_tag.to_owned(), it.resource.clone())),
+            );
             self.steps.extend(with_tagging(
                 creation.via("rds").demanding(Demand::AllowIfStrict),
                 &tags,
