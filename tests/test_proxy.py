@@ -25,6 +25,7 @@ pytestmark = [pytest.mark.rotates("runs on four engines"), pytest.mark.takes_tur
 SERIES = ("postgres-15", "postgres-18", "mariadb-10.11", "mysql-8.4")
 SEED = int(os.environ.get("QUORATE_SEED", "1"))
 SEEDS = range(SEED, SEED + int(os.environ.get("QUORATE_SEEDS", "1")))
+RESET_CONNECTION = 0x1F
 STEPS = int(os.environ.get("QUORATE_STEPS", "600"))
 
 
@@ -293,6 +294,41 @@ def test_the_last_value_of_a_sequence_is_right_or_an_error(site, proxy):
             one.execute(read)
         one.execute(draw)
         assert value(one, read) == proxy.pick(51, 2)
+
+
+def check_state_of_mariadb(proxy):
+    with proxy.direct.connect() as maker:
+        maker.execute("set sql_mode = oracle")
+        maker.execute("create package ctx as procedure put(n int); function got return int; end")
+        maker.execute(
+            "create package body ctx as kept int := 0; procedure put(n int) as begin kept := n; end; "
+            "function got return int as begin return kept; end; end"
+        )
+    with proxy.database.connect() as one:
+        one.execute("set sql_mode = oracle")
+        one.execute("call ctx.put(7)")
+        with proxy.database.connect() as first, proxy.database.connect() as second:
+            first.execute("begin")
+            # Only the connection that holds the package could serve it.
+            with proxy.fails("Timed-out"):
+                second.execute("select 1")
+        assert value(one, "select ctx.got()") == 7
+
+
+def test_a_reset_keeps_the_role_and_a_package_its_variables(site, make):
+    if site.engine.name == "mariadb":
+        check_state_of_mariadb(make(2, {"ConnectionBorrowTimeout": 3}))
+    proxy = make()
+    read = proxy.pick("select current_user", "select current_role()")
+    with proxy.database.connect() as pooled, proxy.direct.connect() as direct:
+        for connection in (pooled, direct):
+            connection.execute("set role guest")
+            if proxy.is_mysql:
+                connection._inner._execute_command(RESET_CONNECTION, "")
+                connection._inner._read_ok_packet()
+            else:
+                connection.execute("reset all")
+        assert value(pooled, read) == value(direct, read)
 
 
 def test_a_user_whose_connections_are_all_in_the_pool_can_log_in(proxy):

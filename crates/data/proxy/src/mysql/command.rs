@@ -81,6 +81,7 @@ pub(super) struct Held {
     pub(super) pin: Option<&'static str>,
     pub(super) changed_variables: BTreeSet<String>,
     pub(super) has_changed_database: bool,
+    pub(super) may_have_package: bool,
     /// Whether the connection may have statements that would mean something else if they were prepared again.
     has_changed_parsing: bool,
     /// Whether the server has said that stored code has left state, which the proxy has yet to read.
@@ -106,6 +107,7 @@ impl Held {
             lease,
             changed_variables: BTreeSet::new(),
             has_changed_database: false,
+            may_have_package: false,
             has_changed_parsing: false,
             has_reported_state: false,
             has_own_diagnostics,
@@ -203,6 +205,7 @@ impl Held {
 
     fn note(&mut self, command: &Command, response: &Response) -> Result<()> {
         let effects = &command.effects;
+        self.may_have_package |= effects.may_call_package && self.lease.connection().is_mariadb;
         self.pin = self
             .pin
             .or(effects.pin)

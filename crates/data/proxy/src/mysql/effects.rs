@@ -25,8 +25,11 @@ pub(super) struct Effects {
     /// Whether the query may change `LAST_INSERT_ID()` without its response showing that.
     pub(super) hides_insert_id: bool,
     pub(super) reads_counts: bool,
-    /// The sequences whose last value the query reads, by their quoted names. Empty if it also draws a value.
+    /// Expressions for the last values of sequences and the last GTID, if the query reads them without making them. Each is NULL on
+    /// a connection that has no such value.
     pub(super) last_values: Vec<String>,
+    /// Whether the query calls a routine by a qualified name, which may be that of a MariaDB package.
+    pub(super) may_call_package: bool,
     pub(super) reads_warnings: bool,
     pub(super) ends_transaction: bool,
     /// Whether the query may commit even within a transaction, as DDL does.
@@ -41,7 +44,7 @@ impl Effects {
     pub(super) fn of(sql: &[u8]) -> Effects {
         let mut effects = Effects::default();
         let mut lexer = Lexer::new(sql, Protocol::Mysql);
-        let mut previous = END;
+        let (mut before, mut previous) = (END, END);
         let mut buffer = WordBuffer::default();
         let has_system_variable = memchr::memmem::find(sql, b"@@").is_some();
         let mut verb = END;
@@ -74,6 +77,21 @@ impl Effects {
                 (_, b"get_lock") => effects.pin = Some("GET_LOCK"),
                 (_, b"lastval") if is_call() => effects.reads_last_value(lexer.clone()),
                 (_, b"value") if previous.is("previous") => effects.reads_last_value(lexer.clone()),
+                (_, b"last_gtid")
+                    if has_system_variable
+                        && !has_run
+                        && effects.last_values.len() < SEQUENCES_MAX =>
+                {
+                    effects
+                        .last_values
+                        .push(String::from("NULLIF(@@last_gtid, '')"))
+                }
+                (Token::Symbol(b'.'), _) => {
+                    let is_table =
+                        before.is_any(&["into", "table", "references", "on", "exists", "insert"]);
+                    let has_arguments = || lexer.clone().nth(1) == Some(Token::Symbol(b'('));
+                    effects.may_call_package |= verb.is("call") || (!is_table && has_arguments())
+                }
                 (_, b"nextval") => draws = true,
                 (_, b"value") => draws |= previous.is("next"),
                 (_, b"last_insert_id") if lexer.clone().nth(1) != Some(Token::Symbol(b')')) => {
@@ -94,7 +112,7 @@ impl Effects {
                 (_, b"diagnostics") if !has_run => effects.reads_warnings |= verb.is("get"),
                 _ => {}
             }
-            previous = token;
+            (before, previous) = (previous, token);
         }
         if draws {
             effects.last_values.clear();
@@ -122,7 +140,8 @@ impl Effects {
             && self.last_values.len() < SEQUENCES_MAX
         {
             let quoted = Vec::from_iter(parts.iter().map(|part| format!("`{}`", text(part))));
-            self.last_values.push(quoted.join("."));
+            self.last_values
+                .push(format!("LASTVAL({})", quoted.join(".")));
         }
     }
 

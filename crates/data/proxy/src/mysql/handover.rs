@@ -12,7 +12,26 @@ use crate::failure::{Failure, Result};
 use crate::pool::{Login, ServerStatus};
 use crate::shared::Server;
 
+const HAS_PACKAGES: &str =
+    "EXISTS (SELECT 1 FROM information_schema.ROUTINES WHERE ROUTINE_TYPE = 'PACKAGE BODY')";
+
 impl Session<'_> {
+    /// Notes the role before a reset of the session, which keeps it.
+    pub(super) async fn keep_role(&mut self) -> Result<()> {
+        let may_have_role = |held: &&mut Held| held.pin.is_some() || held.has_reported_state;
+        if let Some(held) = self.held.as_mut().filter(may_have_role) {
+            let connection = held.lease.connection();
+            let role = connection
+                .select(&["CURRENT_ROLE()"])
+                .await?
+                .pop()
+                .flatten();
+            let set_role = connection.set_role_to(role.as_deref());
+            self.set_role = (set_role != self.welcome.greeting.set_role).then_some(set_role);
+        }
+        Ok(())
+    }
+
     /// Returns the server connection to the pool, unless the client still needs it.
     pub(super) async fn release(&mut self) {
         let Some(mut held) = self
@@ -55,7 +74,15 @@ impl Session<'_> {
             && !has_warnings
             && held.changed_variables.is_empty()
             && !held.has_reported_state
+            && !held.may_have_package
             && !held.has_changed_database;
+        // No report tells of a package's variables, and no SQL lists the packages that a session has used.
+        if std::mem::take(&mut held.may_have_package) {
+            let found = held.lease.connection().select(&[HAS_PACKAGES]).await?;
+            if found != [Some(b"0".to_vec())] {
+                held.pin = Some("the variables of a package");
+            }
+        }
         if held.has_reported_state {
             self.read_report(held).await?;
         }
@@ -176,19 +203,13 @@ pub(super) async fn database_of(held: &mut Held) -> Result<Arc<Login>> {
     }))
 }
 
-/// Whether a query reads the last value of a sequence that this connection has not used. An earlier connection may have, and no
-/// SQL carries that value over.
+/// Whether a query reads a last value that this connection lacks. An earlier connection may have had it, and no SQL carries it
+/// over.
 pub(super) async fn lacks_last_value(held: &mut Held, effects: &Effects) -> bool {
     if effects.last_values.is_empty() {
         return false;
     }
-    let reads = Vec::from_iter(
-        effects
-            .last_values
-            .iter()
-            .map(|name| format!("LASTVAL({name})")),
-    );
     // The client's own query meets the same error, and reports it.
-    let values = held.lease.connection().select(&reads).await;
+    let values = held.lease.connection().select(&effects.last_values).await;
     values.is_ok_and(|values| values.contains(&None))
 }

@@ -96,7 +96,10 @@ pub(super) async fn serve(
                 return Ok(());
             }
             com::CLOSE => session.close_statement(Fields(&command.argument).u32_le()?),
-            com::RESET_CONNECTION => session.begin().await?,
+            com::RESET_CONNECTION => {
+                session.keep_role().await?;
+                session.begin().await?
+            }
             com::CHANGE_USER => {
                 let claim = Claim::parse_change(&command.argument, &session.login)?;
                 session.release().await;
@@ -129,7 +132,9 @@ impl Session<'_> {
     /// Starts the first session of a login.
     async fn begin_login(&mut self) -> Result<()> {
         self.account = self.welcome.greeting.account.clone();
-        self.begin().await
+        self.begin().await?;
+        self.set_role = None;
+        Ok(())
     }
 
     /// Starts a fresh session.
@@ -143,7 +148,7 @@ impl Session<'_> {
         self.release().await;
         self.client.detach();
         (self.held, self.loss, self.last_lease, self.variables) = (None, None, 0, Variables::new());
-        (self.set_role, self.connections) = (None, 0);
+        self.connections = 0;
         self.client.set_user(&self.login.user);
         (self.status, self.diagnostics) = (self.welcome.greeting.status, Diagnostics::default());
         put_ok(self.peer, self.status);
@@ -252,10 +257,10 @@ impl Session<'_> {
             };
             let held = self.held.insert(held);
             if self.connections > 1 && lacks_last_value(held, effects).await {
-                held.pin = Some("LASTVAL");
+                held.pin = Some("a last value read outside its transaction");
                 put_error(
                     self.peer,
-                    &Failure::Unsupported("LASTVAL() of an earlier transaction"),
+                    &Failure::Unsupported("LASTVAL() or @@last_gtid of an earlier transaction"),
                 );
                 return Ok(());
             }

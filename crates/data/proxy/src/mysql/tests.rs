@@ -92,6 +92,18 @@ fn only_the_first_statement_reads_the_diagnostics_of_an_earlier_query() {
 }
 
 #[test]
+fn only_a_qualified_routine_may_be_of_a_package() {
+    for (sql, may) in [
+        ("call ctx.begin", true),
+        ("select `ctx`.tenant() from t", true),
+        ("insert into shop.t (a) select u.a from u", false),
+        ("call plain(1)", false),
+    ] {
+        assert_eq!(Effects::of(sql.as_bytes()).may_call_package, may, "{sql}");
+    }
+}
+
+#[test]
 fn an_execution_without_types_gets_the_last_ones() {
     let mut statements = with_one_parameter();
     let head = &[1, 0, 0, 0, 0, 1, 0, 0, 0, 0][..];

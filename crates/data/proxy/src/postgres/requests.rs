@@ -89,6 +89,13 @@ impl Attached<'_> {
     /// Handles a message that uses no prepared statement.
     fn on_other_request(&mut self, message: Message<'_>, output: &mut BytesMut) -> Result<()> {
         let mut fields = Fields(message.body);
+        if matches!(message.tag, b'Q' | b'F')
+            && self.progress.is_unsynced
+            && !self.progress.is_copying
+        {
+            // After an error, the server skips even a query until the next Sync. This request's response shows that it has not.
+            self.close(NO_STATEMENT, output);
+        }
         match message.tag {
             b'Q' => {
                 let sql = fields.string()?;

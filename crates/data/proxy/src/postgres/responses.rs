@@ -160,11 +160,7 @@ impl Attached<'_> {
     fn on_ready(&mut self, in_transaction: bool) -> Result<()> {
         let progress = &mut *self.progress;
         let statements = &mut self.session.statements;
-        let end = progress
-            .due
-            .iter()
-            .position(|due| matches!(due, Due::Sync | Due::Query))
-            .ok_or(UNEXPECTED)?;
+        let end = progress.next_ready().ok_or(UNEXPECTED)?;
         for skipped in progress.due.drain(..=end).rev() {
             match skipped {
                 Due::Parse {

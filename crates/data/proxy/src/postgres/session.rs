@@ -212,13 +212,20 @@ impl Progress {
         !self.is_spoiled && self.stand_ins == 0
     }
 
+    /// The place in `due` of the request that the next ReadyForQuery ends. The server skips a query behind an unanswered request.
+    pub(super) fn next_ready(&self) -> Option<usize> {
+        match self.due.front()? {
+            Due::Query => Some(0),
+            _ => self.due.iter().position(|due| matches!(due, Due::Sync)),
+        }
+    }
+
     /// Whether a statement's columns are being compared. After an error the server skips that, until the next Sync.
     fn awaits_check(&self) -> bool {
-        let ends_batch = |due: &Due| matches!(due, Due::Sync | Due::Query);
         matches!(
             self.due.back(),
             Some(Due::Description { is_check: true, .. })
-        ) && (!self.has_failed || self.due.iter().any(ends_batch))
+        ) && (!self.has_failed || self.next_ready().is_some())
     }
 
     /// Whether the client expects a response.

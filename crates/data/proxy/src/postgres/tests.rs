@@ -177,6 +177,15 @@ fn a_statement_whose_parse_may_be_skipped_is_not_prepared_by_the_proxy() {
 }
 
 #[test]
+fn a_query_that_the_server_skips_is_not_awaited() {
+    for responses in [&["E", "ZI"][..], &["C", "3", "E", "ZI", "ZI"]] {
+        let mut rig = Rig::new();
+        assert_eq!(rig.request(&["E", "Qrelease s\0", "S"]), "ECQS");
+        assert_eq!(rig.respond(responses).1, Phase::Done);
+    }
+}
+
+#[test]
 fn a_failed_parse_leaves_no_statement() {
     let mut rig = Rig::new();
     rig.request(&["Ps\0wrong\0\0\0", "S"]);
