@@ -46,6 +46,8 @@ _SOMETIMES = {
     # More than AWS asks for: statements' texts need it, whichever call shows them.
     "pi:DescribeDimensionKeys": "pi:GetDimensionKeyDetails",
 }
+# By the kind of a deployment's source.
+_GREEN_SIDES = {"db": ["rds:CreateDBInstanceReadReplica"], "cluster": ["rds:CreateDBCluster", "rds:CreateDBInstance"]}
 # AWS lets everybody make these calls.
 _FREE = ("sts:GetCallerIdentity", "sts:GetSessionToken")
 
@@ -84,6 +86,8 @@ def least_policy(call, arns):
     for dependent in (it for action in own for it in ACTIONS[action]["dependents"]):
         if given & _DEPENDS_ON.get(dependent.partition(":")[2], ()):
             needed.setdefault(dependent, "*")
+    if call.operation == "CreateBlueGreenDeployment":
+        needed |= dict.fromkeys(_GREEN_SIDES[call.arguments["Source"].kind], "*")
     # The stacks of the check have other tags.
     if call.operation in ("CreateChangeSet", "UpdateStack") and "Tags" in given:
         needed["cloudformation:UntagResource"] = "*"

@@ -225,7 +225,15 @@ impl Gathered<'_> {
             arns.map(|arn| with_tags(on(self.action, &arn), kind, &backups.resource.tags));
         self.own.push(named);
         if kind == Kind::Db || backups.is_retained || name.starts_with("arn:") {
-            self.own.push(other.demanding(Demand::NoDeny));
+            // AWS authorizes a deletion on the backups' own ARN alone.
+            let deletes = self.action == Op::DeleteDBInstanceAutomatedBackup
+                && other.resource.contains(":auto-backup:");
+            let demand = if deletes {
+                Demand::Sufficient
+            } else {
+                Demand::NoDeny
+            };
+            self.own.push(other.demanding(demand));
         }
         if matches!(
             self.action,
