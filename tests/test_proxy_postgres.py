@@ -1,26 +1,21 @@
 """State that a PostgreSQL server's process keeps, and that must not pass between a proxy's clients."""
 
-import os
 import struct
 
 import pytest
 from psycopg.pq import DiagnosticField
 
 from harness.aws import MASTER, PASSWORD
-from harness.matrix import ENGINES, open_site
-from harness.proxies import Proxy, credentials, pool_of, value
+from harness.proxies import credentials, value
+from harness.proxy_sites import PROXIED, open_proxied_site, proxy_maker
 
 pytestmark = [pytest.mark.rotates("runs on two versions"), pytest.mark.takes_turns("site")]
 
+
 # Version 16 changed how a server keeps its settings.
-SERIES = ("postgres-15", "postgres-18")
-
-
-@pytest.fixture(scope="module", params=[engine for engine in ENGINES if str(engine) in SERIES], ids=str)
+@pytest.fixture(scope="module", params=[engine for engine in PROXIED if engine.name == "postgres"], ids=str)
 def site(request, make_region):
-    site = open_site(make_region, request.param)
-    site.rds.ask_create("shop", Engine="postgres", EngineVersion=site.version)
-    site.shop = site.database("shop")
+    site = open_proxied_site(make_region, request.param)
     yield site
     site.region.stop()
 
@@ -28,9 +23,8 @@ def site(request, make_region):
 @pytest.fixture
 def proxy(site):
     """It has one connection."""
-    made = Proxy(f"proxy-{os.urandom(4).hex()}", site.shop, pool=pool_of(site.shop, 1))
-    yield made
-    made.delete()
+    with proxy_maker(site) as make:
+        yield make()
 
 
 def test_a_custom_setting_of_one_client_does_not_exist_for_another(proxy):

@@ -99,7 +99,7 @@ POSTGRES = Dialect(
         "close all",
         "unlisten *",
         "select pg_advisory_unlock_all()",
-        "select objid from pg_locks where locktype = 'advisory' and classid = 0 and pid = pg_backend_pid()",
+        "select objid from pg_locks where locktype = 'advisory' and classid = 0 and pid = pg_backend_pid() order by 1",
         "select c from pg_listening_channels() c where c like 'own%'",
         *6
         * [
