@@ -29,6 +29,9 @@ use crate::shared::{LOGIN_WITHIN, Server, Shared};
 /// connection.
 const LINGER: Duration = Duration::from_millis(20);
 
+const NO_LAST_VALUE: Failure =
+    Failure::Unsupported("LASTVAL() or @@last_gtid of an earlier transaction");
+
 pub(super) struct Session<'a> {
     pub(super) shared: &'a Shared<Connection>,
     pub(super) client: &'a Client,
@@ -213,6 +216,9 @@ impl Session<'_> {
             return Ok(());
         }
         self.loss.take().map_or(Ok(()), Err)?;
+        if command.effects.renews_pool {
+            self.shared.renew();
+        }
         let outcome = match (command.code, command.effects.kills) {
             (_, Some((id, is_query))) => Box::pin(self.kill(id, is_query)).await,
             // Answer pings without a server: a client pool's health checks must not keep a serverless cluster awake.
@@ -241,9 +247,6 @@ impl Session<'_> {
     async fn forward(&mut self, command: &Command) -> Result<()> {
         let effects = &command.effects;
         let idle_max = self.shared.config().idle_client_timeout;
-        if effects.renews_pool {
-            self.shared.renew();
-        }
         loop {
             let held = match self.held.take() {
                 Some(held) => held,
@@ -256,20 +259,15 @@ impl Session<'_> {
                 },
             };
             let held = self.held.insert(held);
-            if self.connections > 1 && lacks_last_value(held, effects).await {
-                held.pin = Some("a last value read outside its transaction");
-                put_error(
-                    self.peer,
-                    &Failure::Unsupported("LASTVAL() or @@last_gtid of an earlier transaction"),
-                );
-                return Ok(());
-            }
             let mut replaced = None;
-            match if held.has_own_diagnostics {
+            let answer = if self.connections > 1 && lacks_last_value(held, effects).await {
+                Err(NO_LAST_VALUE)
+            } else if held.has_own_diagnostics {
                 Ok(None)
             } else {
                 self.diagnostics.answer(command)
-            } {
+            };
+            match answer {
                 Ok(None) => {}
                 Ok(Some(Answer::Query(sql))) => replaced = Some(Command::query(&sql)),
                 Ok(Some(Answer::Packets(packets))) => {
@@ -278,7 +276,8 @@ impl Session<'_> {
                     return Ok(());
                 }
                 Err(refusal) => {
-                    held.pin = Some("a row count or warnings read outside their transaction");
+                    held.pin =
+                        Some("a count, last value or warnings read outside their transaction");
                     put_error(self.peer, &refusal);
                     return Ok(());
                 }

@@ -55,19 +55,9 @@ pub(super) async fn serve(
             }
             other => other?,
         };
-        let later = lease.connection().welcome();
-        if later.greeting.identity != welcome.greeting.identity {
+        if let Some(own) = other_login(&welcome, &login, lease.connection().welcome()).transpose() {
             lease.put_back();
-            return Err(Failure::AccountReplaced);
-        }
-        if later.account_digest != welcome.account_digest
-            && let Some(own) = welcome
-                .greeting
-                .defaults
-                .kept_by(&login, &later.greeting.defaults)?
-        {
-            login = Arc::new(own);
-            lease.put_back();
+            login = Arc::new(own?);
             continue;
         }
         let is_continued = lease.previous.is_none_or(|previous| previous == last_lease);
@@ -113,19 +103,40 @@ pub(super) async fn serve(
         match (phase, progress.loss()) {
             (Phase::Closed, _) => return Ok(peer.close().await?),
             (Phase::Done, _) | (_, None) => {}
-            (_, Some(failure)) => {
-                // In a transaction, hold the error until the client's next statement, where drivers report it best. Outside one,
-                // send it at once: a LISTEN client may never send any.
-                if progress.in_transaction
-                    && !progress.is_awaited()
-                    && peer.buffers.input.is_empty()
-                {
-                    peer.idle(idle_max).await?;
-                }
-                return Err(failure);
-            }
+            (_, Some(failure)) => return fail(peer, &progress, failure, idle_max).await,
         }
     }
+}
+
+/// The login with which a client must go on, if a connection of its present one had another welcome than the client.
+fn other_login(
+    own: &Welcome<Greeting>,
+    login: &Login,
+    later: &Welcome<Greeting>,
+) -> Result<Option<Login>> {
+    if later.greeting.identity != own.greeting.identity {
+        return Err(Failure::AccountReplaced);
+    }
+    if later.account_digest == own.account_digest {
+        return Ok(None);
+    }
+    own.greeting
+        .defaults
+        .kept_by(login, &later.greeting.defaults)
+}
+
+/// Reports the loss of a session's connection. In a transaction, the error is held until the client's next statement, where drivers
+/// report it best. Outside one it is sent at once: a LISTEN client may never send any.
+async fn fail(
+    peer: &mut Peer,
+    progress: &Progress,
+    failure: Failure,
+    idle_max: Duration,
+) -> Result<()> {
+    if progress.in_transaction && !progress.is_awaited() && peer.buffers.input.is_empty() {
+        peer.idle(idle_max).await?;
+    }
+    Err(failure)
 }
 
 /// Fails the client's next batch of messages as cancelled, as a server would. No server has seen the batch.

@@ -106,13 +106,7 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
             .created_with_request_tags(keys::aws::ResourceTag)
             .created_with_request_tags(keys::iam::ResourceTag);
     }
-    let of_document = match action {
-        Op::UpdateAssumeRolePolicy => PolicyKind::Trust,
-        _ => PolicyKind::Identity,
-    };
-    need = need
-        .bringing(input.policy_document.text(), of_document)
-        .bringing(input.assume_role_policy_document.text(), PolicyKind::Trust);
+    need = with_documents(need, request);
     let mut needs = vec![need.clone()];
     if creates && !read_tags(&request.input.tags)?.is_empty() {
         needs.push(need.for_action(format!("iam:Tag{}", request.kind.words().noun)));
@@ -122,6 +116,16 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
         needs.push(need);
     }
     Ok(needs)
+}
+
+fn with_documents(need: Need, request: &Request<'_>) -> Need {
+    let input = request.input;
+    let kind = match request.action {
+        Op::UpdateAssumeRolePolicy => PolicyKind::Trust,
+        _ => PolicyKind::Identity,
+    };
+    need.bringing(input.policy_document.text(), kind)
+        .bringing(input.assume_role_policy_document.text(), PolicyKind::Trust)
 }
 
 impl Api for IamService {

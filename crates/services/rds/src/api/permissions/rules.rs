@@ -180,8 +180,7 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
         Op::StopDBInstanceAutomatedBackupsReplication => vec![(m::SourceDBInstanceArn, Plain(Db))],
         Op::CreateDBSnapshot => vec![(m::DBSnapshotIdentifier, Plain(Snapshot)), (m::DBInstanceIdentifier, Plain(Db))],
         Op::DescribeDBSnapshots => vec![(m::DBSnapshotIdentifier, Plain(Snapshot)), (m::DBInstanceIdentifier, Further(Db))],
-        Op::DeleteDBSnapshot | Op::ModifyDBSnapshot | Op::DescribeDBSnapshotAttributes
-            | Op::ModifyDBSnapshotAttribute => vec![(m::DBSnapshotIdentifier, Plain(Snapshot))],
+        Op::DeleteDBSnapshot | Op::ModifyDBSnapshot | Op::DescribeDBSnapshotAttributes | Op::ModifyDBSnapshotAttribute => vec![(m::DBSnapshotIdentifier, Plain(Snapshot))],
         Op::CopyDBSnapshot => vec![(m::TargetDBSnapshotIdentifier, Plain(Snapshot)), (m::SourceDBSnapshotIdentifier, Source(Snapshot))],
         Op::CreateDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::ReplicationSourceIdentifier, Source(Db)),
             (m::GlobalClusterIdentifier, Global)],
