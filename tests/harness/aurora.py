@@ -144,8 +144,8 @@ class Clusters:
         return until(mounted, AVAILABLE_S, f"{instance} has a mount")
 
     def events(self, cluster):
-        found = self.api.describe_events(SourceIdentifier=cluster, SourceType="db-cluster", Duration=60)
-        return [event["Message"] for event in found["Events"]]
+        asked = {"SourceIdentifier": cluster, "SourceType": "db-cluster", "Duration": 60}
+        return list(self.api.get_paginator("describe_events").paginate(**asked).search("Events[].Message"))
 
     def database(self, cluster, reader=False):
         """The cluster's endpoint, or the one of its readers."""

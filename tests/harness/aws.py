@@ -146,8 +146,8 @@ class Rds:
 
     def events(self, identifier):
         """The sentences of the instance's events, oldest first."""
-        answer = self.api.describe_events(SourceType="db-instance", SourceIdentifier=identifier, Duration=60)
-        return [event["Message"] for event in answer["Events"]]
+        asked = {"SourceType": "db-instance", "SourceIdentifier": identifier, "Duration": 60}
+        return list(self.api.get_paginator("describe_events").paginate(**asked).search("Events[].Message"))
 
     def wait_event(self, identifier, part, within=60):
         """The first event whose sentence holds `part`."""
