@@ -88,6 +88,9 @@ def least_policy(call, arns):
             needed.setdefault(dependent, "*")
     if call.operation == "CreateBlueGreenDeployment":
         needed |= dict.fromkeys(_GREEN_SIDES[call.arguments["Source"].kind], "*")
+    # More than the reference lists: it has no such type for this action, which would copy the snapshot's data unasked.
+    if call.operation == "CreateReplicationGroup" and "ServerlessCacheSnapshotName" in given:
+        needed[title].append(pattern_of("elasticache:serverlesscachesnapshot"))
     # The stacks of the check have other tags.
     if call.operation in ("CreateChangeSet", "UpdateStack") and "Tags" in given:
         needed["cloudformation:UntagResource"] = "*"
