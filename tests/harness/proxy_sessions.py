@@ -174,7 +174,8 @@ MYSQL = Dialect(
         "insert into items (n) values (1), (2) | select row_count() as changed",
         "select cast('{me}x' as signed) | show warnings",
         "select last_insert_id({me})",
-        "insert into items (n) values (1), (1000)",
+        # In an open transaction, the undone row's gap lock would hold up the other sessions.
+        "commit | insert into items (n) values (1), (1000) | commit",
         "begin | select cast('{me}x' as signed) | show warnings | commit",
         "select sql_calc_found_rows id from items order by id limit 1 | select found_rows()",
         "select count(*) from items",
@@ -301,7 +302,7 @@ class Sessions:
         try:
             return rows(connection, sql, **more)
         except self.proxy.direct.ERRORS as error:
-            assert not connection.closed, self._story()
+            assert not connection.closed, f"{self._story()}\nThe connection ended at: {sql}"
             return code_of(error)
 
     def _story(self, session=None):
