@@ -19,6 +19,7 @@ _DEPENDS_ON = {"TagResource": _TAGS, "AddTagsToResource": _TAGS, "TagSession": _
 _OF_GUIDES = {
     ("rds:*", "Tags"): "rds:AddTagsToResource",
     ("rds:CreateDBProxy", "RoleArn"): "iam:PassRole",
+    ("rds:StopDBInstance", "DBSnapshotIdentifier"): "rds:CreateDBSnapshot",
     ("rds:*", "ManageMasterUserPassword"): "secretsmanager:CreateSecret secretsmanager:TagResource",
     ("dynamodb:*", "Tags"): "dynamodb:TagResource",
     ("cloudwatch:*", "Tags"): "cloudwatch:TagResource",
