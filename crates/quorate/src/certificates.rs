@@ -4,11 +4,15 @@ use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 
+use quorate_control::{api_name, key_of};
 use quorate_gateway::front_door::ListenerTls;
 use quorate_installation::config::Config;
 use quorate_installation::reach::GatewayRegion;
 use quorate_installation::tls::CertificateFiles;
+use quorate_network::ApiAddress;
 use quorate_region::api_certificate;
+
+use crate::network::api_address;
 
 /// The polling interval for the certificate's files. They are compared by content: renewals replace links, keep times, and write
 /// the two files one after the other.
@@ -52,12 +56,24 @@ pub(crate) fn follow_regions(
 ) {
     if config.tls_certificate.is_none() {
         let every = Duration::from_millis(config.tls_renew_every_ms);
-        let renewing = renew(
-            regions.to_vec(),
-            config.api_names(),
-            listener.clone(),
-            every,
-        );
+        let (regions, own, listener) = (regions.to_vec(), config.api_names(), listener.clone());
+        let renewing = async move {
+            let view = regions[0].remote.catalog().view().clone();
+            let mut changes = view.watch(&[key_of::<ApiAddress>("")]);
+            loop {
+                let mut names = own.clone();
+                names.extend(regions.iter().map(|region| api_name(region.name())));
+                let floating = api_address(&view);
+                names.extend(floating.map(|address| address.to_string()));
+                let has_moved = async {
+                    while changes.changed().await.is_ok() && api_address(&view) == floating {}
+                };
+                tokio::select! {
+                    () = renew(regions.clone(), names, listener.clone(), every) => {}
+                    () = has_moved => {}
+                }
+            }
+        };
         tokio::spawn(stop.clone().run_until_cancelled_owned(renewing));
     }
 }

@@ -7,6 +7,7 @@ mod drill;
 mod engine;
 mod host;
 mod link;
+mod network;
 mod prove;
 mod recovery;
 mod region;
@@ -35,6 +36,7 @@ pub(crate) use drill::{
 pub(crate) use engine::{AddArgs, AddedName, EngineArgs, EngineCommand, EngineOptions};
 pub(crate) use host::{ConsoleArgs, DoctorArgs, GreetArgs, WaitArgs};
 pub(crate) use link::{LinkCommand, LinkEnds};
+pub(crate) use network::{EndpointsCommand, GroupOption, MoveArgs, SecurityGroupCommand};
 pub(crate) use prove::ProveArgs;
 pub(crate) use recovery::{BackupsArgs, RestoreArgs};
 pub(crate) use region::{AdminOptions, ProcessOption, RegionArgs, RegionCommand};
@@ -127,6 +129,12 @@ enum Command {
     Ca(CaArgs),
     /// Show the names of endpoints, and make this host resolve them
     Dns(DnsArgs),
+    /// Move existing endpoints to floating addresses, or back
+    #[command(subcommand)]
+    Endpoints(EndpointsCommand),
+    /// Say which sources may connect to the resources that name a security group
+    #[command(subcommand)]
+    SecurityGroup(SecurityGroupCommand),
     /// Run a node and a gateway, as one host of a region over several hosts
     Host(HostArgs),
     /// Lay out a region over several hosts, and make join tokens
@@ -409,6 +417,8 @@ async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
         Command::Volume(args) => commands::volume(args).await?,
         Command::Env(args) => commands::env(&args).await?,
         Command::Zone(args) => commands::zone(args).await?,
+        Command::Endpoints(command) => commands::endpoints(command).await?,
+        Command::SecurityGroup(command) => commands::security_group(command).await?,
         Command::Link(command) => commands::link(command).await?,
         Command::Drill(args) => return commands::drill(args).await,
         Command::Prove(args) => return Ok(commands::prove(args).await),

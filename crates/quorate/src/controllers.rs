@@ -13,6 +13,8 @@ use quorate_dynamodb::global::run_envoys;
 use quorate_dynamodb::host::PartitionHost;
 use quorate_elasticache::controller::CacheController;
 use quorate_installation::config::Config;
+use quorate_installation::network::EXPOSING_SERVICES;
+use quorate_network::NetworkController;
 use quorate_rds::controller::RdsController;
 use quorate_rds::decide::storage::GrowthRules;
 use quorate_rds::events::ResourceOwner;
@@ -35,6 +37,8 @@ pub(crate) fn spawn_controllers(
     });
     tasks.spawn(replica.clone().monitor_sessions());
     tasks.spawn(run_controller(replica.clone(), tables));
+    let network = NetworkController::new(EXPOSING_SERVICES);
+    tasks.spawn(run_controller(replica.clone(), network));
     let base_every = Duration::from_millis(config.dynamodb_backup_every_ms);
     let site = dynamodb.backup_site(archive.clone(), base_every);
     tasks.spawn(quorate_dynamodb::backups::run_backups(

@@ -4,6 +4,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use anyhow::Context;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -21,6 +23,7 @@ use quorate_gateway::names::{self, NamesConfig};
 use quorate_gateway::relay::{CancelHandler, Relay, RelayConfig};
 use quorate_installation::config::Config;
 use quorate_installation::layout::{Layout, Running};
+use quorate_installation::network::EXPOSING_SERVICES;
 use quorate_installation::reach::GatewayRegion;
 use quorate_installation::receivers::Receivers;
 use quorate_kms::KmsService;
@@ -35,6 +38,7 @@ use crate::cancels::NodeCancels;
 use crate::console::LiveSite;
 use crate::data_api::LiveDirectory;
 use crate::engine_logs::EngineLogs;
+use crate::network::{RegionPorts, listen_at_api_address};
 use crate::open_files::ConnectionsMax;
 use crate::{certificates, gateways, journal, monitoring, resume};
 
@@ -55,9 +59,11 @@ impl Services {
         &mut self,
         region: &GatewayRegion,
         config: &Config,
-        ports: &Arc<dyn EndpointPorts>,
+        relay: &Relay,
         forwarder: &Arc<Forwarder>,
     ) {
+        let ports = RegionPorts::new(relay.clone(), region.clone(), config.endpoint_ports);
+        let ports: Arc<dyn EndpointPorts> = Arc::new(ports);
         let subnets = forwarder
             .serves("ec2")
             .then(|| forwarder.clone() as Arc<dyn SubnetSource>);
@@ -132,6 +138,8 @@ fn start_relay(
     let relay_config = RelayConfig {
         address: config.endpoint_address,
         own_addresses: config.own_endpoint_addresses(),
+        services: EXPOSING_SERVICES,
+        is_delegated: config.delegated_dns_port.is_some(),
         direct: config.direct_connections,
         published: config.is_published,
         port_first,
@@ -144,23 +152,28 @@ fn start_relay(
     Relay::start(relay_config, Some(cancels), stop.clone()).context("the relays cannot be started")
 }
 
-/// Serves DNS for the endpoints' names. If the DNS port is taken, the gateway runs without names.
+/// Serves DNS for the endpoints' names. If the port for this host's own resolver is taken, the gateway runs without it.
 async fn answer_for_names(
     layout: &Layout,
     config: &Config,
-    relay: &Relay,
+    (relay, switch): (&Relay, &Arc<Switch>),
     stop: &CancellationToken,
-) -> Option<SocketAddr> {
+) -> anyhow::Result<Option<SocketAddr>> {
+    let delegated = config
+        .delegated_dns_port
+        .map(|port| SocketAddr::new(config.endpoint_address, port));
     let names = NamesConfig {
         listen: config.dns,
+        delegated: delegated.map(|at| (at, switch.clone())),
         stale_ms: config.dns_stale_ms,
         failing_percent: config.dns_failing_percent,
     };
     let listens = names::start(names, relay, layout.resolution(), stop).await;
+    let listens = listens.context("the DNS server cannot listen on `delegated_dns_port`")?;
     if let Err(error) = &listens {
         tracing::warn!(dns = %config.dns, %error, "the DNS server cannot listen, so names of endpoints do not resolve");
     }
-    listens.ok()
+    Ok(listens.ok())
 }
 
 /// The API's listening port. Requests wait until the gateway's services are attached to it.
@@ -169,6 +182,7 @@ pub(crate) struct ApiListener {
     api: SocketAddr,
     relay_files_max: usize,
     tls: ListenerTls,
+    floating: watch::Sender<Option<Arc<TcpListener>>>,
 }
 
 impl ApiListener {
@@ -204,6 +218,7 @@ impl ApiListener {
         }
         let listener = ApiListener {
             tls: front_door.tls(),
+            floating: front_door.floating_listener(),
             switch,
             api: front_door.local_addr()?,
             relay_files_max: max.relay_files,
@@ -241,6 +256,16 @@ fn follow(
         catalog.clone(),
     ));
     relay.follow(region.name().clone(), catalog.view().clone());
+    let registering = gateways::register_settings(region.clone(), config.clone());
+    tokio::spawn(stop.clone().run_until_cancelled_owned(registering));
+    if !config.floating_addresses.is_empty() && !listener.api.ip().is_loopback() {
+        let listening = listen_at_api_address(
+            catalog.view().clone(),
+            listener.api,
+            listener.floating.clone(),
+        );
+        tokio::spawn(stop.clone().run_until_cancelled_owned(listening));
+    }
     tokio::spawn(gateways::register(
         catalog,
         region.identity.role.clone(),
@@ -282,12 +307,11 @@ impl Gateway {
     ) -> anyhow::Result<Gateway> {
         let forwarder = Arc::new(config.forwarder()?);
         let relay = start_relay(config, regions, listener.relay_files_max, stop)?;
-        let ports: Arc<dyn EndpointPorts> = Arc::new(relay.clone());
         let running = Running {
             pid: std::process::id(),
             api: listener.api_at(Ipv4Addr::LOCALHOST.into()),
             regions: regions.iter().map(|r| r.name().clone()).collect(),
-            dns: answer_for_names(layout, config, &relay, stop).await,
+            dns: answer_for_names(layout, config, (&relay, &listener.switch), stop).await?,
             direct_connections: relay.is_direct(),
             endpoint_address: Some(config.endpoint_address),
             is_starting: false,
@@ -297,7 +321,7 @@ impl Gateway {
         certificates::follow_regions(config, regions, &listener.tls, stop);
         let mut services = Services::default();
         for region in regions {
-            services.add(region, config, &ports, &forwarder);
+            services.add(region, config, &relay, &forwarder);
         }
         let Services {
             rds,

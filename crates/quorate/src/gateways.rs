@@ -5,10 +5,15 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use quorate_base::UnixMillis;
+use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{Catalog, Record, Txn};
+use quorate_installation::config::Config;
+use quorate_installation::reach::GatewayRegion;
 use quorate_installation::tls::TlsOffer;
+use quorate_network::HostSettings;
 use quorate_region::PeerRole;
+
+use crate::network::keep_registered;
 
 /// The delay before retrying the registration.
 const RETRY: Duration = Duration::from_secs(1);
@@ -44,6 +49,22 @@ pub(crate) async fn register(catalog: Catalog, role: PeerRole, api: SocketAddr, 
         tracing::debug!(error = %e, "the gateway is not registered yet");
         tokio::time::sleep(RETRY).await;
     }
+}
+
+/// Keeps this gateway's network settings in the catalog, until the future is dropped.
+pub(crate) async fn register_settings(region: GatewayRegion, config: Config) {
+    let PeerRole::Gateway(name) = &region.identity.role else {
+        return;
+    };
+    // The gateway of `quorate host` has its node's name.
+    let node: Option<NodeId> = name.parse().ok().filter(|_| config.is_host);
+    let settings = |sources| config.gateway_settings(sources, node.clone());
+    keep_registered(
+        region.remote.catalog(),
+        HostSettings::gateway_id(name),
+        settings,
+    )
+    .await;
 }
 
 /// The gateway that was started last.

@@ -29,6 +29,7 @@ mod log_files;
 mod logging;
 mod monitoring;
 mod neighbours;
+mod network;
 mod node;
 mod node_context;
 mod notifications;

@@ -30,6 +30,7 @@ use crate::archive_check::{open_archive, report_archive};
 use crate::controllers::spawn_controllers;
 use crate::damage::Store;
 use crate::engines::HostEngines;
+use crate::network::{source_addresses, spawn_network};
 use crate::node_context::NodeContext;
 use crate::old_data::encrypt_old_data;
 use crate::older_disk::check_disk;
@@ -94,6 +95,7 @@ pub(crate) async fn run(
     let (has_time, is_alone) = (CancellationToken::new(), CancellationToken::new());
     let mut tasks = spawn_upkeep(&parts, replica.as_ref(), &has_time, &mut router);
     tasks.spawn(keep_session(&parts, &is_alone));
+    spawn_network(&parts, (&is_alone, &stop.all), &mut router, &mut tasks)?;
     let scrubs = StoreScrubs::route(&folder, segments.clone(), &mut router);
 
     let old_data = encrypt_old_data(folder.clone(), segments.clone(), lease.clone());
@@ -113,7 +115,7 @@ pub(crate) async fn run(
     let work = async {
         let joined = async {
             join_region(replica.as_ref(), &own, &config, &is_alone).await?;
-            after(&has_time, register(&catalog, &own.info, refuses)).await;
+            after(&has_time, register(&catalog, &own, &config, refuses)).await;
             anyhow::Ok(check_disk(&folder, &own, &config, &catalog, &lease).await)
         };
         if let Some(stamper) = stop.engines.run_until_cancelled(joined).await.transpose()? {
@@ -346,7 +348,9 @@ async fn join_region(
 }
 
 /// Registers this node in the catalog, retrying until it succeeds.
-async fn register(catalog: &Catalog, info: &NodeInfo, refuses_encrypted: bool) {
+async fn register(catalog: &Catalog, own: &NodeContext, config: &Config, refuses_encrypted: bool) {
+    let info = &own.info;
+    let sources = source_addresses(own.identity.map.nodes.iter().map(|node| node.address));
     let record = NodeRecord {
         reads_sealed: true,
         separates_replication: true,
@@ -357,10 +361,9 @@ async fn register(catalog: &Catalog, info: &NodeInfo, refuses_encrypted: bool) {
         started_at: UnixMillis::now(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
     };
-    while let Err(e) = catalog
-        .commit(Txn::new().put(info.id.as_str(), &record))
-        .await
-    {
+    let txn = Txn::new().put(info.id.as_str(), &record);
+    let txn = txn.put(info.id.as_str(), &config.node_settings(sources));
+    while let Err(e) = catalog.commit(txn.clone()).await {
         tracing::debug!(error = %e, "the node is not registered yet");
         tokio::time::sleep(RETRY).await;
     }

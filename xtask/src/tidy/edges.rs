@@ -22,6 +22,7 @@ const LAYERS: [&str; 6] = [
 const FORBIDDEN: &[(&str, &[&str])] = &[
     // The catalog and the gateway serve every service alike.
     ("quorate-control", DATABASES),
+    ("quorate-network", DATABASES),
     ("quorate-gateway", DATABASES),
     ("quorate-console", DATABASES),
     // Stacks and triggers use the public API, with their caller's permissions.

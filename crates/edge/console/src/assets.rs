@@ -51,6 +51,7 @@ const FILES: &[(&str, &str)] = &files![
     "pages/keys.js",
     "pages/logs.js",
     "pages/monitoring.js",
+    "pages/network.js",
     "pages/overview.js",
     "pages/parameters.js",
     "pages/query.js",

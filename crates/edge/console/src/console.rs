@@ -27,7 +27,7 @@ use crate::board::Board;
 use crate::history::RecentMetrics;
 use crate::refusal::Refusal;
 use crate::sessions::Sessions;
-use crate::site::{Action, CopiesRequest, CopyTool, Site};
+use crate::site::{Action, CopiesRequest, CopyTool, GroupRequest, Site};
 
 const PREFIX: &str = "/console/";
 /// The header that carries the session token. A cookie would go to every port of the host, and with other pages' requests.
@@ -256,6 +256,7 @@ impl Console {
                 acted.map(|()| ok(&())).map_err(Refusal::Failed)
             }
             "copies" => self.use_copy_tool(visit, read(body)?).await,
+            "security-group" => self.change_group(visit, read(body)?).await,
             "logs" => {
                 self.permit(visit, "ReadLogs", Effect::Read, "").await?;
                 let logs = site.logs(&read::<String>(body)?).await;
@@ -296,6 +297,18 @@ impl Console {
         }
         let answer = self.0.config.site.copies(request).await;
         Ok(ok(&answer.map_err(Refusal::Failed)?))
+    }
+
+    async fn change_group(
+        &self,
+        visit: &Visit,
+        request: GroupRequest,
+    ) -> Result<Response<Bytes>, Refusal> {
+        let detail = format!("{request:?}");
+        self.permit(visit, "ManageSecurityGroups", Effect::Change, &detail)
+            .await?;
+        let changed = self.0.config.site.change_group(request).await;
+        Ok(ok(&changed.map_err(Refusal::Failed)?))
     }
 
     /// Calls an AWS API for the page, and returns the service's response unchanged, including errors.

@@ -16,5 +16,5 @@ mod tickets;
 
 pub use board::Board;
 pub use console::{Console, ConsoleConfig};
-pub use site::{Action, CopiesRequest, CopyTool, LogTail, Site, Verb};
+pub use site::{Action, CopiesRequest, CopyTool, GroupRequest, LogTail, Site, Verb};
 pub use tickets::{SIGNING_NAME, Ticket};

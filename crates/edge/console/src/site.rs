@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{Boxed, NodeId, RegionName, ZoneName};
+use quorate_network::GroupChange;
 
 use crate::board::Board;
 
@@ -27,6 +28,9 @@ pub trait Site: Send + Sync {
 
     /// Runs one of the tools of `quorate copies` and `quorate scrub`, and returns its rows or sentences.
     fn copies(&self, request: CopiesRequest) -> Boxed<'_, Result<serde_json::Value, String>>;
+
+    /// Changes a security group, as `quorate security-group` does.
+    fn change_group(&self, request: GroupRequest) -> Boxed<'_, Result<(), String>>;
 
     /// The text of the `/metrics` page. Metrics that are costly to collect may be missing unless `is_interested` is set.
     fn metrics(&self, is_interested: bool) -> String;
@@ -66,6 +70,18 @@ pub enum Action {
         /// The fault to inject, as on the command line: `kill-zone`.
         fault: String,
     },
+}
+
+/// A request to change one security group.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GroupRequest {
+    /// The group's region.
+    pub region: RegionName,
+    /// The group's id.
+    pub group: String,
+    /// The change to make.
+    pub change: GroupChange,
 }
 
 /// A request about the copies of one resource.

@@ -21,6 +21,7 @@ export const KOREAN = {
   "Add a replica": "복제본 추가",
   "Add storage": "스토리지 늘리기",
   "Address": "주소",
+  "Addresses": "주소",
   "Administration": "관리",
   "Administrators' keys belong to no user. The command “quorate keys list” shows them.":
     "관리자 키는 사용자에 속하지 않습니다. quorate keys list로 확인하세요.",
@@ -29,6 +30,7 @@ export const KOREAN = {
   "All of DynamoDB, without the console": "DynamoDB 전체(콘솔 제외)",
   "All of ElastiCache, without the console": "ElastiCache 전체(콘솔 제외)",
   "All of RDS and Aurora, without the console": "RDS와 Aurora 전체(콘솔 제외)",
+  "Allow": "허용",
   "Allow a major upgrade": "메이저 업그레이드 허용",
   "Allowed: {values}": "허용 값: {values}",
   "Another region takes the writes. Open connections end, and no write is lost.":
@@ -126,6 +128,7 @@ export const KOREAN = {
   "Filter": "필터",
   "Filter by name": "이름으로 필터",
   "Findings": "진단",
+  "Floating address": "플로팅 주소",
   "Initial database name": "초기 데이터베이스",
   "Free memory": "여유 메모리",
   "Free storage": "남은 스토리지",
@@ -183,6 +186,10 @@ export const KOREAN = {
   "Metrics": "지표",
   "Milliseconds": "밀리초",
   "Evaluation periods, in minutes": "평가 기간(분)",
+  "Not defined, and so without effect": "정의되지 않아 효력이 없습니다",
+  "Only the region's hosts": "리전의 호스트만",
+  "Open connections from this source are cut.": "이 소스에서 열려 있는 연결이 끊어집니다.",
+  "Open to all who reach a host: {names}": "호스트에 접근할 수 있는 모두에게 열려 있음: {names}",
   "Restore time ({zone})": "복원 시점({zone})",
   "Monitoring": "모니터링",
   "Maximum ECPUs per second": "초당 최대 ECPU",
@@ -202,6 +209,13 @@ export const KOREAN = {
   "No connection ends. Each instance has its own page to change, reboot or delete it.":
     "연결은 끊기지 않습니다. 인스턴스의 변경, 재부팅, 삭제는 각 인스턴스 페이지에서 합니다.",
   "No connection ends. Storage cannot shrink again.": "연결은 끊기지 않습니다. 스토리지는 다시 줄일 수 없습니다.",
+  "Revoke": "취소",
+  "Security group": "보안 그룹",
+  "Security groups": "보안 그룹",
+  "Sources": "소스",
+  "Spare addresses: {count}": "남은 주소: {count}",
+  "The group no longer restricts the resources that name it.":
+    "이 그룹을 지정한 리소스가 더 이상 이 그룹으로 제한되지 않습니다.",
   "There is no restorable time yet. That needs a retention period above 0 days, and a first backup.":
     "아직 복원할 수 있는 시점이 없습니다. 보존 기간이 1일 이상이고 첫 백업이 끝나야 합니다.",
   "No rows.": "행이 없습니다.",
@@ -418,6 +432,7 @@ export const KOREAN = {
   "asynchronous": "비동기",
   "at a reboot": "재부팅할 때",
   "immediately": "즉시",
+  "no host": "호스트 없음",
   "unreachable": "응답 없음",
   "aws command": "aws 명령",
   "cannot be changed": "변경 불가",

@@ -7,6 +7,7 @@ import { drillPanel } from "./drill.js";
 import { eventList } from "./events.js";
 import { linksPanel } from "./links.js";
 import { regionView } from "./model.js";
+import { networkWarnings } from "./pages/network.js";
 import { may } from "./permissions.js";
 import { attempt, regionNames } from "./state.js";
 import { t, term } from "./words.js";
@@ -48,6 +49,7 @@ function region(view) {
         { class: "problem" },
         t("This region has no quorum, so the topology shows its last known state: {trouble}", { trouble }),
       ),
+    networkWarnings(name),
     h(
       "div",
       { class: "region" },

@@ -1,6 +1,6 @@
 //! Quorate's configuration file, which is parsed into one struct and validated before anything starts.
 
-mod validation;
+pub(crate) mod validation;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -16,9 +16,9 @@ use quorate_base::WindowHour;
 use quorate_base::{AccountId, RegionName};
 use quorate_control::{EndpointHost, LeaseConfig, name_patterns};
 use quorate_dynamodb::routing::EventualReads;
+use quorate_network::AddressRange;
 use quorate_rds::decide::storage::GrowthRules;
 
-use crate::address_range::AddressRange;
 use crate::data_key::KeySource;
 use crate::forward::Forward;
 
@@ -27,7 +27,7 @@ const ENDPOINT_PORTS: (u16, u16) = (15_432, 16_431);
 /// The endpoint port range of a container. It is small, because Docker starts a process for each published port.
 const PUBLISHED_PORTS: (u16, u16) = (15_432, 15_463);
 /// The default loopback addresses for endpoints that cannot share the common address. Nodes use those from 127.0.1.0 on.
-const OWN_ADDRESSES: AddressRange = AddressRange::loopback([127, 77, 0, 0], 24);
+const OWN_ADDRESSES: AddressRange = AddressRange::v4([127, 77, 0, 0], 24);
 
 /// All of Quorate's configuration settings. Each has a default, so the file needs to name only those that differ.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +64,15 @@ pub struct Config {
     /// The host that the API reports for endpoints: a name or an address that leads to every gateway.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub endpoint_host: Option<String>,
+    /// Unused addresses of the hosts' network. Each new endpoint gets one, which follows its primary from host to host.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub floating_addresses: Vec<AddressRange>,
+    /// The port of `endpoint_address` at which the gateway answers for the region's DNS zones. With it, the API reports names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delegated_dns_port: Option<u16>,
+    /// Whether a database or cache without a defined security group admits only the region's own hosts.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub require_security_groups: bool,
     /// Whether the nearest installed engine version substitutes for a requested one that no host has.
     pub nearest_versions: bool,
     /// Whether policies are enforced, only logged, or off. They are enforced by default, except in test mode.
@@ -192,6 +201,9 @@ pub struct Config {
     /// Whether clients come through the published ports of a container.
     #[serde(skip)]
     pub is_published: bool,
+    /// Whether a node and a gateway run in this one process, as under `quorate host`.
+    #[serde(skip)]
+    pub is_host: bool,
     /// The file that this was read from, for child processes. It is no setting.
     #[serde(skip)]
     pub file: Option<PathBuf>,
@@ -270,6 +282,9 @@ impl Default for Config {
             archive: None,
             file: None,
             endpoint_host: None,
+            floating_addresses: Vec::new(),
+            delegated_dns_port: None,
+            require_security_groups: false,
             nearest_versions: false,
             policies: None,
             own_iam: false,
@@ -280,6 +295,7 @@ impl Default for Config {
             forward: BTreeMap::new(),
             is_for_tests: false,
             is_published: false,
+            is_host: false,
         }
     }
 }
@@ -331,7 +347,7 @@ impl Config {
         Duration::from_millis(self.standby_loss_ms)
     }
 
-    fn own_ranges(&self) -> impl Iterator<Item = AddressRange> {
+    pub(crate) fn own_ranges(&self) -> impl Iterator<Item = AddressRange> {
         let is_unset =
             self.endpoint_address == ENDPOINT_ADDRESS && self.endpoint_ports == ENDPOINT_PORTS;
         let default = || is_unset.then_some(OWN_ADDRESSES).into_iter().collect();
@@ -379,7 +395,10 @@ impl Config {
     /// All names and addresses that the certificates of a region's endpoints must hold.
     pub fn certificate_names(&self, region: &RegionName) -> Vec<String> {
         let mut names = vec![self.endpoint_address.to_string()];
-        let own = self.own_endpoint_addresses().into_iter();
+        let own = self
+            .own_endpoint_addresses()
+            .into_iter()
+            .chain(self.floating_pool());
         names.extend(own.map(|address| address.to_string()));
         names.extend(name_patterns(region));
         names.extend(self.further_names());

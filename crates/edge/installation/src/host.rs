@@ -10,6 +10,7 @@ use base64::prelude::BASE64_STANDARD_NO_PAD;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, RegionName};
+use quorate_network::AddressRange;
 use quorate_region::{
     CertificateAuthority, Directory, HostSetup, Identity, NodeInfo, PeerRole, RegionMap,
     write_secret,
@@ -95,6 +96,8 @@ pub struct Inviter<'a> {
     pub directory: &'a Directory,
     /// The path of the configuration file that all hosts share, or of any one host's.
     pub config: Option<&'a Path>,
+    /// The floating addresses from the command line, which replace those of the file.
+    pub floating_addresses: &'a [AddressRange],
 }
 
 impl Inviter<'_> {
@@ -131,6 +134,10 @@ impl Inviter<'_> {
         own.insert("api".into(), api.to_string().into());
         own.insert("endpoint_address".into(), ip.to_string().into());
         own.insert("endpoint_names".into(), names.into());
+        if !self.floating_addresses.is_empty() {
+            let ranges = self.floating_addresses.iter().map(ToString::to_string);
+            own.insert("floating_addresses".into(), Vec::from_iter(ranges).into());
+        }
         Ok(own.to_string())
     }
 }

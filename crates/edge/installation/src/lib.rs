@@ -4,7 +4,6 @@
 //! region.
 
 pub mod access_keys;
-pub mod address_range;
 pub mod ca_bundle;
 pub mod client;
 pub mod config;
@@ -15,6 +14,7 @@ pub mod health;
 pub mod host;
 pub mod layout;
 pub mod links;
+pub mod network;
 pub mod patience;
 pub mod processes;
 pub mod reach;

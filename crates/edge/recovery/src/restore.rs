@@ -2,6 +2,7 @@
 //!
 //! Invariant: all checks come before the first change, and the regions appear in the data folder by one rename.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -13,13 +14,16 @@ use quorate_archive::Archive;
 use quorate_base::{NodeId, RegionName, UnixMillis};
 use quorate_cipher::{Cipher, Key};
 use quorate_control::{AwaitedNodes, DIRECTORY_ID, Draft, Endpoint, NodeRecord};
+use quorate_installation::config::Config;
 use quorate_installation::data_key::RootKeys;
 use quorate_installation::host::map_hosts;
 use quorate_installation::layout::Layout;
+use quorate_installation::network::EXPOSING_SERVICES;
 use quorate_installation::reach::voters;
 use quorate_installation::region_setup::{
     local_node, make_open_folder, make_own_folder, parse_node, save_map,
 };
+use quorate_network::return_foreign_endpoints;
 use quorate_region::{Directory, PeerRole, RegionMap, write_secret};
 
 use crate::copy::{CatalogCopy, choose_histories};
@@ -57,6 +61,8 @@ pub struct RestoreOptions {
     pub hosts: Vec<IpAddr>,
     /// Whether the restore goes ahead although some resources will fail, because their archive objects are missing.
     pub despite_damage: bool,
+    /// The restored region's configuration. Endpoints keep only the addresses that it serves.
+    pub config: Config,
 }
 
 /// The state of one region's restore from the archive, kept in its folder until all resources are restored.
@@ -73,6 +79,25 @@ pub struct Restoration {
     pub has_hosts: bool,
     /// The expected recovery outcome of each resource.
     pub resources: Vec<ResourceRecovery>,
+    /// The resources whose endpoints had addresses that the restored region does not serve.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub moved_endpoints: BTreeSet<String>,
+}
+
+/// Takes the endpoints' servers away, and the addresses that the restored region lacks. Returns the resources that had those.
+fn reset_endpoints(
+    catalog: &mut Draft,
+    options: &RestoreOptions,
+) -> anyhow::Result<BTreeSet<String>> {
+    catalog.change_all(|open: &mut Endpoint| {
+        *open = Endpoint::without_targets(open.at, open.protocol)
+    })?;
+    let (kept, (first, last)) = (
+        options.config.served_ranges(),
+        options.config.endpoint_ports,
+    );
+    let moves = return_foreign_endpoints(catalog, EXPOSING_SERVICES, kept, first..=last)?;
+    Ok(moves.into_iter().map(|it| it.resource).collect())
 }
 
 fn note_of(layout: &Layout, region: &RegionName) -> PathBuf {
@@ -249,9 +274,7 @@ impl Plan {
             AwaitedNodes::ID,
             &AwaitedNodes(directory.nodes.keys().cloned().collect()),
         );
-        catalog.change_all(|open: &mut Endpoint| {
-            *open = Endpoint::without_targets(open.at, open.protocol)
-        })?;
+        let moved_endpoints = reset_endpoints(&mut catalog, options)?;
         let history: Option<ArchiveHistory> = catalog.read(ArchiveHistory::ID)?;
         history
             .context("the catalog's copy has no history")?
@@ -264,6 +287,7 @@ impl Plan {
                 is_local: options.nodes.is_empty() && options.hosts.is_empty(),
                 has_hosts: !options.hosts.is_empty(),
                 resources,
+                moved_endpoints,
             },
             office: FounderSecrets::open(&catalog, &options.key)?,
             catalog,
@@ -339,6 +363,7 @@ mod tests {
             nodes: zones.iter().map(node).collect(),
             hosts: Vec::new(),
             despite_damage: false,
+            config: Config::default(),
         };
         plan_all(
             &Layout::new(Some(folder.path().into()))?,

@@ -7,6 +7,8 @@ use quorate_control::{
     RecoveryPlan, RestoreProgress,
 };
 
+use quorate_network::{FloatingAddress, HostSettings};
+
 use crate::key::ArchiveEncryption;
 
 pub(crate) type Service = &'static dyn Recoverable;
@@ -20,11 +22,13 @@ pub(crate) const SERVICES: [Service; 4] = [
 
 /// Catalog tables that are not backed up, besides those that services list. A restored region must not resume an injected fault,
 /// nor contact the original's linked regions.
-const LOCAL_TABLES: [&str; 15] = [
+const LOCAL_TABLES: [&str; 17] = [
     DiskStamp::TABLE,
     AwaitedNodes::TABLE,
     Leaving::TABLE,
     Link::TABLE,
+    HostSettings::TABLE,
+    FloatingAddress::TABLE,
     "region/gateway",
     "cloudtrail/event",
     "delivery/checkpoint",

@@ -1,6 +1,6 @@
 //! Wrappers for `bpf(2)`, and the BPF program that steers connections.
 //!
-//! Plain calls rather than a library: the program has twenty instructions, and what libraries bring is for programs that a
+//! Plain calls rather than a library: the program has thirty instructions, and what libraries bring is for programs that a
 //! compiler has made.
 //!
 //! Every `unsafe` here rests on the same two things. The structures have the layout that `linux/bpf.h` gives the command, without gaps that
@@ -9,7 +9,7 @@
 
 use std::io;
 use std::mem::size_of;
-use std::net::SocketAddrV4;
+use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
 
 const MAP_CREATE: libc::c_int = 0;
@@ -68,17 +68,23 @@ struct LinkCreate {
     flags: u32,
 }
 
-/// The BPF map's key: an IP address in network byte order, and a port in host byte order.
+/// The BPF map's key: an IP address in network byte order, and a port in host byte order. The other family's address is zero.
 #[repr(C)]
 struct Key {
-    ip: [u8; 4],
+    v4: [u8; 4],
+    v6: [u8; 16],
     port: u32,
 }
 
-impl From<SocketAddrV4> for Key {
-    fn from(address: SocketAddrV4) -> Key {
+impl From<SocketAddr> for Key {
+    fn from(address: SocketAddr) -> Key {
+        let (v4, v6) = match address.ip() {
+            IpAddr::V4(ip) => (ip.octets(), [0; 16]),
+            IpAddr::V6(ip) => ([0; 4], ip.octets()),
+        };
         Key {
-            ip: address.ip().octets(),
+            v4,
+            v6,
             port: address.port().into(),
         }
     }
@@ -118,24 +124,24 @@ const IS_MAP: u8 = 1;
 const LOOK_UP: i32 = 1;
 const RELEASE: i32 = 86;
 const ASSIGN: i32 = 124;
-/// Offsets in `struct bpf_sk_lookup`.
-const LOCAL_IP: i16 = 40;
-const LOCAL_PORT: i16 = 60;
+/// The offset in `struct bpf_sk_lookup` of `local_ip4`, `local_ip6` and `local_port`, which lie there as in a [`Key`].
+const LOCAL: i16 = 40;
+const KEY_BYTES: i16 = 24;
 const PASS: i32 = 1;
 
 /// The BPF program: it looks up a new connection's destination address in the map, and assigns the connection to the socket
 /// found.
-fn program(map: RawFd) -> [Instruction; 20] {
-    [
-        op(COPY, 6, 1, 0, 0),
-        op(LOAD_WORD, 2, 6, LOCAL_IP, 0),
-        op(STORE_WORD, 10, 2, -8, 0),
-        op(LOAD_WORD, 2, 6, LOCAL_PORT, 0),
-        op(STORE_WORD, 10, 2, -4, 0),
+fn program(map: RawFd) -> Vec<Instruction> {
+    let mut program = vec![op(COPY, 6, 1, 0, 0)];
+    for word in (0..KEY_BYTES).step_by(4) {
+        program.push(op(LOAD_WORD, 2, 6, LOCAL + word, 0));
+        program.push(op(STORE_WORD, 10, 2, word - KEY_BYTES, 0));
+    }
+    program.extend([
         op(LOAD_MAP, 1, IS_MAP, 0, map),
         op(0, 0, 0, 0, 0),
         op(COPY, 2, 10, 0, 0),
-        op(ADD, 2, 0, 0, -8),
+        op(ADD, 2, 0, 0, (-KEY_BYTES).into()),
         op(CALL, 0, 0, 0, LOOK_UP),
         op(SKIP_IF, 0, 0, 7, 0),
         op(COPY, 7, 0, 0, 0),
@@ -147,7 +153,8 @@ fn program(map: RawFd) -> [Instruction; 20] {
         op(CALL, 0, 0, 0, RELEASE),
         op(SET, 0, 0, 0, PASS),
         op(RETURN, 0, 0, 0, 0),
-    ]
+    ]);
+    program
 }
 
 fn call<T>(command: libc::c_int, attributes: &mut T) -> io::Result<libc::c_int> {
@@ -197,7 +204,7 @@ pub(super) fn load_program(map: BorrowedFd<'_>) -> io::Result<OwnedFd> {
     let attributes = ProgramLoad {
         program_type: PROG_TYPE_SK_LOOKUP,
         instruction_count: u32::try_from(instructions.len()).map_err(io::Error::other)?,
-        instructions: address_of(&instructions),
+        instructions: instructions.as_ptr().addr() as u64,
         license: license.as_ptr().addr() as u64,
         log_level: 0,
         log_size: 0,
@@ -236,17 +243,17 @@ fn element(map: BorrowedFd<'_>, key: &Key, value: Option<&mut u64>) -> MapElemen
 
 pub(super) fn insert(
     map: BorrowedFd<'_>,
-    at: SocketAddrV4,
+    at: SocketAddr,
     listener: BorrowedFd<'_>,
 ) -> io::Result<()> {
     let mut socket = u64::from(raw(listener));
     call(MAP_UPDATE, &mut element(map, &at.into(), Some(&mut socket))).map(drop)
 }
 
-pub(super) fn remove(map: BorrowedFd<'_>, at: SocketAddrV4) -> io::Result<()> {
+pub(super) fn remove(map: BorrowedFd<'_>, at: SocketAddr) -> io::Result<()> {
     call(MAP_DELETE, &mut element(map, &at.into(), None)).map(drop)
 }
 
-pub(super) fn has(map: BorrowedFd<'_>, at: SocketAddrV4) -> bool {
+pub(super) fn has(map: BorrowedFd<'_>, at: SocketAddr) -> bool {
     call(MAP_LOOKUP, &mut element(map, &at.into(), Some(&mut 0))).is_ok()
 }

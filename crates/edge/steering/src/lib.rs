@@ -16,12 +16,12 @@ mod listener;
 mod sockets;
 
 use std::io::{self, ErrorKind, Read};
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
 
 pub use listener::find_listener;
-pub use sockets::{Connection, Owner, connections, cut};
+pub use sockets::{Connection, Owner, all_connections, connections, cut, listening_addresses};
 
 /// Timeout for each step of the startup self-test, which normally completes at once.
 const TRIAL: Duration = Duration::from_secs(2);
@@ -54,7 +54,7 @@ impl Steering {
     ///
     /// # Errors
     /// The kernel's error, as for a socket that is not listening.
-    pub fn lead(&self, at: SocketAddrV4, listener: BorrowedFd<'_>) -> io::Result<()> {
+    pub fn lead(&self, at: SocketAddr, listener: BorrowedFd<'_>) -> io::Result<()> {
         bpf::insert(self.map.as_fd(), at, listener)
     }
 
@@ -62,7 +62,7 @@ impl Steering {
     ///
     /// # Errors
     /// The kernel's error. An address that was not steered is no error.
-    pub fn release(&self, at: SocketAddrV4) -> io::Result<()> {
+    pub fn release(&self, at: SocketAddr) -> io::Result<()> {
         match bpf::remove(self.map.as_fd(), at) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
             other => other,
@@ -71,7 +71,7 @@ impl Steering {
 
     /// Whether new connections to `at` are steered to a socket in the BPF map. False once that socket's server has exited.
     #[must_use]
-    pub fn leads(&self, at: SocketAddrV4) -> bool {
+    pub fn leads(&self, at: SocketAddr) -> bool {
         bpf::has(self.map.as_fd(), at)
     }
 
@@ -79,11 +79,9 @@ impl Steering {
     fn try_out(&self) -> io::Result<()> {
         let passed_by = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let server = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        let SocketAddr::V4(at) = passed_by.local_addr()? else {
-            return Err(io::Error::other("an address of IPv4 was bound"));
-        };
+        let at = passed_by.local_addr()?;
         self.lead(at, server.as_fd())?;
-        let mut client = TcpStream::connect_timeout(&at.into(), TRIAL)?;
+        let mut client = TcpStream::connect_timeout(&at, TRIAL)?;
         client.set_read_timeout(Some(TRIAL))?;
         server.set_nonblocking(true)?;
         let (_served, _) = server.accept()?;

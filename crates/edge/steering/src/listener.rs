@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::sync::Mutex;
 
@@ -19,7 +19,7 @@ static SEEN: Mutex<BTreeMap<i32, BTreeMap<u64, i32>>> = Mutex::new(BTreeMap::new
 ///
 /// # Errors
 /// When this process may not inspect the socket's process.
-pub fn find_listener(at: SocketAddrV4) -> io::Result<Option<OwnedFd>> {
+pub fn find_listener(at: SocketAddr) -> io::Result<Option<OwnedFd>> {
     let Some(inode) = sockets::listener(at)? else {
         return Ok(None);
     };

@@ -2,31 +2,52 @@
 
 use std::fs::File;
 use std::io;
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::MetadataExt;
 
+use libc::NETLINK_SOCK_DIAG;
 use netlink_packet_core::{
     NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage,
     NetlinkPayload, NetlinkSerializable,
 };
-use netlink_packet_sock_diag::constants::{AF_INET, IPPROTO_TCP};
+use netlink_packet_sock_diag::constants::{AF_INET, AF_INET6, IPPROTO_TCP};
 use netlink_packet_sock_diag::inet::{
     ExtensionFlags, InetRequest, InetResponse, SocketId, StateFlags,
 };
 use netlink_packet_sock_diag::{SockDiagDestroy, SockDiagMessage};
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
-use netlink_sys::{Socket, SocketAddr};
+use netlink_sys::Socket;
 
 /// Buffer size for one response of the kernel, which lists many sockets.
 const ANSWER_BYTES: usize = 64 << 10;
 
-/// The server-side socket of a TCP connection.
+/// This host's socket of a TCP connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Connection {
     id: SocketId,
     /// The socket's owner.
     pub owner: Owner,
+}
+
+impl Connection {
+    /// The address of this host's end.
+    #[must_use]
+    pub fn local(&self) -> SocketAddr {
+        local_address(&self.id)
+    }
+
+    /// The address of the other end.
+    #[must_use]
+    pub fn peer(&self) -> SocketAddr {
+        SocketAddr::new(
+            self.id.destination_address.to_canonical(),
+            self.id.destination_port,
+        )
+    }
+}
+
+fn local_address(id: &SocketId) -> SocketAddr {
+    SocketAddr::new(id.source_address.to_canonical(), id.source_port)
 }
 
 /// The owner of a connection's server-side socket.
@@ -42,9 +63,19 @@ pub enum Owner {
 ///
 /// # Errors
 /// Whatever the kernel says.
-pub fn connections(at: SocketAddrV4) -> io::Result<Vec<Connection>> {
+pub fn connections(at: SocketAddr) -> io::Result<Vec<Connection>> {
+    let mut all = all_connections()?;
+    all.retain(|connection| connection.local() == at);
+    Ok(all)
+}
+
+/// All open TCP connections.
+///
+/// # Errors
+/// Whatever the kernel says.
+pub fn all_connections() -> io::Result<Vec<Connection>> {
     let states = !(StateFlags::LISTEN | StateFlags::TIME_WAIT | StateFlags::CLOSE);
-    let sockets = sockets(states & StateFlags::all(), at)?.into_iter();
+    let sockets = sockets(states & StateFlags::all())?.into_iter();
     let connections = sockets.map(|socket| Connection {
         owner: match socket.header.inode {
             0 => Owner::Nobody,
@@ -61,9 +92,8 @@ pub fn connections(at: SocketAddrV4) -> io::Result<Vec<Connection>> {
 /// Whatever the kernel says.
 pub fn cut(connection: &Connection) -> io::Result<()> {
     let request = InetRequest {
-        states: StateFlags::all(),
         socket_id: connection.id.clone(),
-        ..request()
+        ..request(connection.id.source_address.is_ipv6(), StateFlags::all())
     };
     let message = SockDiagDestroy::new(SockDiagMessage::InetRequest(request));
     let mut answer = Ok(());
@@ -81,41 +111,52 @@ pub fn cut(connection: &Connection) -> io::Result<()> {
 }
 
 /// The inode of the socket that listens on `at`.
-pub(super) fn listener(at: SocketAddrV4) -> io::Result<Option<u64>> {
-    let listening = sockets(StateFlags::LISTEN, at)?;
-    Ok(listening.first().map(|socket| socket.header.inode.into()))
+pub(super) fn listener(at: SocketAddr) -> io::Result<Option<u64>> {
+    let mut listening = sockets(StateFlags::LISTEN)?.into_iter();
+    let found = listening.find(|socket| local_address(&socket.header.socket_id) == at);
+    Ok(found.map(|socket| socket.header.inode.into()))
+}
+
+/// The addresses on which any process listens.
+///
+/// # Errors
+/// Whatever the kernel says.
+pub fn listening_addresses() -> io::Result<Vec<SocketAddr>> {
+    let listening = sockets(StateFlags::LISTEN)?.into_iter();
+    Ok(listening
+        .map(|it| local_address(&it.header.socket_id))
+        .collect())
 }
 
 pub(super) fn inode_of(socket: &OwnedFd) -> io::Result<u64> {
     Ok(File::from(socket.try_clone()?).metadata()?.ino())
 }
 
-fn request() -> InetRequest {
+fn request(is_v6: bool, states: StateFlags) -> InetRequest {
+    let (family, socket_id) = match is_v6 {
+        true => (AF_INET6, SocketId::new_v6()),
+        false => (AF_INET, SocketId::new_v4()),
+    };
     InetRequest {
-        family: AF_INET,
+        family,
         protocol: IPPROTO_TCP,
         extensions: ExtensionFlags::empty(),
-        states: StateFlags::empty(),
-        socket_id: SocketId::new_v4(),
+        states,
+        socket_id,
     }
 }
 
-/// The sockets in these states whose own address is `at`.
-fn sockets(states: StateFlags, at: SocketAddrV4) -> io::Result<Vec<InetResponse>> {
-    let request = InetRequest {
-        states,
-        ..request()
-    };
+/// The sockets of both families that are in these states.
+fn sockets(states: StateFlags) -> io::Result<Vec<InetResponse>> {
     let mut found = Vec::new();
-    let message = SockDiagMessage::InetRequest(request);
-    ask::<SockDiagMessage>(NLM_F_DUMP, message, |payload| {
-        if let NetlinkPayload::InnerMessage(SockDiagMessage::InetResponse(socket)) = payload {
-            let id = &socket.header.socket_id;
-            if id.source_port == at.port() && id.source_address == *at.ip() {
+    for is_v6 in [false, true] {
+        let message = SockDiagMessage::InetRequest(request(is_v6, states.clone()));
+        ask::<SockDiagMessage>(NLM_F_DUMP, message, |payload| {
+            if let NetlinkPayload::InnerMessage(SockDiagMessage::InetResponse(socket)) = payload {
                 found.push(*socket);
             }
-        }
-    })?;
+        })?;
+    }
     Ok(found)
 }
 
@@ -124,9 +165,9 @@ fn ask<M>(flags: u16, message: M, mut heard: impl FnMut(NetlinkPayload<M>)) -> i
 where
     M: NetlinkSerializable + NetlinkDeserializable,
 {
-    let mut socket = Socket::new(NETLINK_SOCK_DIAG)?;
+    let socket = Socket::new(NETLINK_SOCK_DIAG)?;
     socket.bind_auto()?;
-    socket.connect(&SocketAddr::new(0, 0))?;
+    socket.connect(&netlink_sys::SocketAddr::new(0, 0))?;
     let mut header = NetlinkHeader::default();
     header.flags = NLM_F_REQUEST | flags;
     let mut packet = NetlinkMessage::new(header, NetlinkPayload::InnerMessage(message));
@@ -134,11 +175,10 @@ where
     let mut bytes = vec![0; packet.buffer_len()];
     packet.serialize(&mut bytes);
     socket.send(&bytes, 0)?;
-    let mut answer = Vec::with_capacity(ANSWER_BYTES);
+    let mut answer = vec![0; ANSWER_BYTES];
     loop {
-        answer.clear();
-        socket.recv(&mut answer, 0)?;
-        let mut rest = answer.as_slice();
+        let length = socket.recv(&mut answer, 0)?;
+        let mut rest = &answer[..length];
         while !rest.is_empty() {
             let packet = NetlinkMessage::<M>::deserialize(rest).map_err(io::Error::other)?;
             let length = (packet.header.length as usize).next_multiple_of(4);

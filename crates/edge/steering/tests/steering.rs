@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test ends at the first surprise")]
 
 use std::io::{ErrorKind, Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsFd;
 use std::time::Duration;
 
@@ -23,16 +23,14 @@ fn steering() -> Option<Steering> {
     }
 }
 
-fn listen() -> (TcpListener, SocketAddrV4) {
+fn listen() -> (TcpListener, SocketAddr) {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    let SocketAddr::V4(at) = listener.local_addr().unwrap() else {
-        unreachable!("an address of IPv4 was bound");
-    };
+    let at = listener.local_addr().unwrap();
     (listener, at)
 }
 
-fn connect(at: SocketAddrV4) -> TcpStream {
-    let client = TcpStream::connect_timeout(&at.into(), DEADLINE).unwrap();
+fn connect(at: SocketAddr) -> TcpStream {
+    let client = TcpStream::connect_timeout(&at, DEADLINE).unwrap();
     client.set_read_timeout(Some(DEADLINE)).unwrap();
     client
 }

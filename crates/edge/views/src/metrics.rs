@@ -190,12 +190,32 @@ fn relay_families(page: &mut String, relay: &Relay) {
             stats.waits,
         ),
     ] {
-        let kind = if name.ends_with("_total") {
-            "counter"
-        } else {
-            "gauge"
+        family(page, name, help, kind_of(name), [(String::new(), value)]);
+    }
+    let refusals = relay.refusals().into_iter().flat_map(|(region, counts)| {
+        let labelled = move |(resource, count)| {
+            (
+                format!("{{region=\"{region}\",resource=\"{resource}\"}}"),
+                count,
+            )
         };
-        family(page, name, help, kind, [(String::new(), value)]);
+        counts.into_iter().map(labelled)
+    });
+    let help = "Connections to this gateway's endpoints that security groups refused.";
+    family(
+        page,
+        "security_group_refusals_total",
+        help,
+        "counter",
+        refusals,
+    );
+}
+
+fn kind_of(name: &str) -> &'static str {
+    if name.ends_with("_total") {
+        "counter"
+    } else {
+        "gauge"
     }
 }
 

@@ -203,6 +203,9 @@ pub(crate) struct HostArgs {
     /// Configuration file (TOML) that every host of the new region gets
     #[arg(long, value_name = "FILE", requires = "new")]
     pub(crate) config: Option<PathBuf>,
+    /// Unused addresses of the hosts' network, as in 10.0.1.128/26. Each endpoint gets one, which follows its primary
+    #[arg(long, value_name = "RANGE", value_delimiter = ',', requires = "new")]
+    pub(crate) floating_addresses: Vec<quorate_network::AddressRange>,
     /// Join with the invitation on standard input
     #[arg(long, conflicts_with = "new")]
     pub(crate) join: bool,

@@ -20,7 +20,11 @@ use quorate_region::Identity;
 use crate::cli::{CaArgs, EnvArgs};
 use crate::gateways::{self, GatewayRecord};
 use crate::greeting::shell_word;
+use crate::network::api_address;
 use crate::table::say;
+
+/// How long the catalog may take to answer before this host's own files are trusted.
+const QUORUM_WAIT: Duration = Duration::from_secs(1);
 
 /// A shell function that makes every version of the aws command line use Quorate's endpoint. Version 1 sends `rds` in us-east-1 to
 /// rds.amazonaws.com unless `--endpoint-url` is given (its overridesslcommonname.py). Versions before 1.29 and 2.13 ignore
@@ -92,8 +96,24 @@ async fn settings(args: &EnvArgs) -> anyhow::Result<(ApiClient, String, Option<P
             .inspect_err(|why| eprintln!("AWS_CA_BUNDLE is not set: {why:#}."))
             .ok()
     };
-    let url = tls.url(client.api, args.tls);
+    let url = tls.url(
+        floating_api(&layout, &client).await?.unwrap_or(client.api),
+        args.tls,
+    );
     Ok((client, url, bundle))
+}
+
+/// The API's floating address, which outlives this host. None in a region without one, or without a quorum.
+async fn floating_api(layout: &Layout, client: &ApiClient) -> anyhow::Result<Option<SocketAddr>> {
+    if client.api.ip().is_loopback() && host_config(layout).is_none() {
+        return Ok(None);
+    }
+    let catalog = GatewayRegion::follow(layout, &client.region)?
+        .remote
+        .catalog();
+    let view = tokio::time::timeout(QUORUM_WAIT, catalog.current_view()).await;
+    let address = view.ok().and_then(Result::ok).and_then(api_address);
+    Ok(address.map(|ip| SocketAddr::new(ip, client.api.port())))
 }
 
 fn say_to_programs(text: &str) {
@@ -170,7 +190,6 @@ async fn is_deleted(
     region: &RegionName,
     key: &Credentials,
 ) -> anyhow::Result<bool> {
-    const QUORUM_WAIT: Duration = Duration::from_secs(1);
     if host_config(layout).is_none() {
         return Ok(false);
     }

@@ -1,8 +1,9 @@
 //! `host`: a region over several hosts, with one command on each. Every host runs a node and a gateway.
 
 use std::io::{IsTerminal, Read};
+use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, anyhow, ensure};
 
 use quorate_gateway::front_door::AccessKeyRecord;
 use quorate_installation::config::Config;
@@ -10,8 +11,10 @@ use quorate_installation::host::{
     INVITATION_BYTES_MAX, Invitation, Inviter, config_file, map_hosts,
 };
 use quorate_installation::layout::Layout;
+use quorate_installation::network::read_status;
 use quorate_installation::reach::GatewayRegion;
 use quorate_installation::region_setup::{create_region, ensure_credentials, load_ca};
+use quorate_network::{Advice, Naming};
 use quorate_region::Directory;
 
 use super::serve::{only_node, run_gateway};
@@ -21,6 +24,8 @@ use crate::up::{give_key, store_key};
 use crate::{greeting, node, priority, shutdown};
 
 const SERVICE_FOLDER: &str = "/var/lib/quorate-host";
+/// How long the message that the region is ready waits for the API's floating address.
+const API_ADDRESS_WAIT: Duration = Duration::from_secs(15);
 
 /// Runs `quorate host`: creates or joins a region if asked to, then runs this host's node and gateway.
 pub(crate) async fn host(args: HostArgs) -> anyhow::Result<()> {
@@ -54,7 +59,8 @@ pub(crate) async fn host(args: HostArgs) -> anyhow::Result<()> {
         return start_service();
     }
     let _lock = layout.take_lock()?;
-    let config = Config::load(Some(&config_file(&layout)))?;
+    let mut config = Config::load(Some(&config_file(&layout)))?;
+    config.is_host = true;
     priority::claim_share();
     let stop = shutdown::of_node(false)?;
     let keys = async {
@@ -83,18 +89,36 @@ fn renew(layout: &Layout) -> anyhow::Result<bool> {
 
 fn create(layout: &Layout, args: &HostArgs) -> anyhow::Result<()> {
     let map = map_hosts(&args.region, &args.new)?;
-    let shared = Config::load(args.config.as_deref())?;
+    let mut shared = Config::load(args.config.as_deref())?;
+    if !args.floating_addresses.is_empty() {
+        shared
+            .floating_addresses
+            .clone_from(&args.floating_addresses);
+        shared.validate()?;
+    }
+    if !shared.floating_addresses.is_empty() {
+        quorate_floating::check_host(&shared.floating_pool())
+            .map_err(|why| anyhow!("this host cannot hold the floating addresses: {why}"))?;
+    }
     create_region(layout, &map)?;
     let inviter = Inviter {
         ca: &load_ca(layout, &map.region)?,
         map: &map,
         directory: &Directory::default(),
         config: args.config.as_deref(),
+        floating_addresses: &args.floating_addresses,
     };
     inviter.invite(&map.nodes[0])?.accept(layout)?;
     print_invitations(layout, &inviter)?;
     if shared.archive.is_none() {
         say("\nBackups fail until all hosts have an `archive` in their config.toml.");
+    }
+    shared
+        .endpoint_names
+        .extend(args.new.iter().map(ToString::to_string));
+    if shared.floating_addresses.is_empty() && shared.naming() == Naming::Address {
+        let Advice { found, remedy } = Advice::unprotected();
+        say(&format!("\n{found} {remedy}"));
     }
     Ok(())
 }
@@ -143,7 +167,7 @@ async fn make_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
             Ok(keys) => break keys,
             Err(error) => tracing::info!(%error, "waiting for the other hosts"),
         }
-        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
     };
     if keys.is_empty() {
         store_key(
@@ -158,12 +182,42 @@ async fn make_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
     if let Err(error) = give_key(layout, &region).await {
         tracing::warn!(%error, "the archive has no key: run `quorate region archive-key`");
     }
+    if !config.floating_addresses.is_empty() {
+        announce_api(&region, config).await;
+    }
     say(&format!(
         "{} is ready. Next: eval \"$(quorate env{})\"",
         region.name(),
         greeting::data_option(layout)
     ));
     Ok(())
+}
+
+/// Waits until a host holds the API's floating address, since endpoints get theirs only from then on.
+async fn announce_api(region: &GatewayRegion, config: &Config) {
+    let held = async {
+        loop {
+            match read_status(&region.remote).await {
+                Ok(status) => {
+                    let mut held = status.addresses.iter().filter(|it| it.holder.is_some());
+                    if let Some(api) = held.find(|it| Some(it.address) == status.api) {
+                        return api.address;
+                    }
+                }
+                Err(error) => tracing::debug!(%error, "the floating addresses cannot be read yet"),
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    say(&match tokio::time::timeout(API_ADDRESS_WAIT, held).await {
+        Ok(address) => {
+            let url = config
+                .tls_offer()
+                .url((address, config.api.port()).into(), false);
+            format!("The API is at {url}, whichever host is lost.")
+        }
+        Err(_) => String::from("No host holds a floating address yet. `quorate status` says why."),
+    });
 }
 
 fn start_service() -> anyhow::Result<()> {

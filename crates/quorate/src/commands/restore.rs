@@ -41,6 +41,7 @@ pub(crate) async fn restore(args: RestoreArgs) -> anyhow::Result<()> {
             nodes: args.nodes,
             hosts: args.hosts,
             despite_damage: args.despite_damage,
+            config: config.clone(),
         };
         lay_out(&layout, &Archive::open_to_read(&place)?, &options).await?;
     }
@@ -88,6 +89,7 @@ fn invite_hosts(layout: &Layout, restoration: &Restoration, config: &Config) -> 
             .directory()
             .current(),
         config: config.file.as_deref(),
+        floating_addresses: &[],
     };
     if host_config(layout).is_none() {
         inviter.invite(&map.nodes[0])?.accept(layout)?;
@@ -152,6 +154,12 @@ async fn follow_all(layout: &Layout, restorations: &[Restoration]) -> anyhow::Re
         say("");
         let rows = restoration.resources.iter().zip(states).map(row);
         print_table(["KIND", "ID", "AS OF", "FROM", "RESULT"], rows.collect());
+        if !restoration.moved_endpoints.is_empty() {
+            let moved = Vec::from_iter(restoration.moved_endpoints.iter().cloned()).join(", ");
+            say(&format!(
+                "\nThis region lacks the former addresses of these, so they have new endpoints: {moved}"
+            ));
+        }
     }
     ensure!(
         missing == 0,

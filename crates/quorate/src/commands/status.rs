@@ -7,10 +7,12 @@ use serde::Serialize;
 
 use quorate_dynamodb::survey::{PartitionSurvey, TableSurvey};
 use quorate_installation::reach::GatewayRegion;
+use quorate_network::{AddressStatus, NetworkStatus};
 use quorate_views::status::{
     ClusterStatus, NodeStatus, RegionStatus, ResourceStatus, SentinelStatus, region_status,
 };
 
+use super::security_group::show_open;
 use crate::cli::ShowArgs;
 use crate::table::{print_json, print_table, say};
 
@@ -80,6 +82,7 @@ fn show(region: &RegionStatus, shared: Option<IpAddr>) {
             .values()
             .for_each(|warning| say(&format!("{}: {warning}", node.node)));
     }
+    show_addresses(&region.network);
     if region.resources.is_empty() && region.clusters.is_empty() && region.tables.is_empty() {
         return say("\nno resources yet");
     }
@@ -122,6 +125,7 @@ fn show(region: &RegionStatus, shared: Option<IpAddr>) {
     for (id, detail) in details(region) {
         say(&format!("\n{id}: {detail}"));
     }
+    show_open(&region.network);
     if !region.without_effect.is_empty() {
         say("");
         let row = |(id, names): (&String, &BTreeSet<String>)| {
@@ -140,6 +144,26 @@ fn show(region: &RegionStatus, shared: Option<IpAddr>) {
     if !region.tables.is_empty() {
         show_tables(&region.tables);
         show_replication(&region.tables);
+    }
+}
+
+fn show_addresses(network: &NetworkStatus) {
+    let row = |it: &AddressStatus| {
+        let user = |(name, ports): (&String, &BTreeSet<u16>)| {
+            let ports = ports.iter().map(|port| format!(" :{port}"));
+            format!("{name}{}", String::from_iter(ports))
+        };
+        let users = Vec::from_iter(it.users.iter().map(user)).join("\n");
+        [it.address.to_string(), or_none(it.holder.as_ref()), users]
+    };
+    if !network.addresses.is_empty() {
+        say("");
+        let header = ["FLOATING ADDRESS", "HELD BY", "FOR"];
+        print_table(header, network.addresses.iter().map(row).collect());
+        say(&format!("spare addresses: {}", network.spare));
+    }
+    for advice in &network.warnings {
+        say(&format!("\n{} {}", advice.found, advice.remedy));
     }
 }
 

@@ -8,7 +8,7 @@ use anyhow::{Context, ensure};
 use serde_json::json;
 
 use quorate_base::{AccountId, Boxed, RegionName};
-use quorate_console::{Action, Board, CopiesRequest, CopyTool, LogTail, Site, Verb};
+use quorate_console::{Action, Board, CopiesRequest, CopyTool, GroupRequest, LogTail, Site, Verb};
 use quorate_installation::config::Config;
 use quorate_installation::control::{ZoneAction, ask_control};
 use quorate_installation::layout::Layout;
@@ -174,6 +174,20 @@ impl Site for LiveSite {
             self.use_copy_tool(request)
                 .await
                 .map_err(|e| format!("{e:#}"))
+        })
+    }
+
+    fn change_group(&self, request: GroupRequest) -> Boxed<'_, Result<(), String>> {
+        Box::pin(async move {
+            let GroupRequest {
+                region,
+                group,
+                change,
+            } = request;
+            let own = self.regions.iter().find(|own| *own.name() == region);
+            let own = own.ok_or_else(|| format!("this gateway does not serve {region}"))?;
+            let changed = change.commit(&own.remote.catalog(), &group).await;
+            changed.map(drop).map_err(|error| error.to_string())
         })
     }
 

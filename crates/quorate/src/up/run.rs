@@ -92,6 +92,10 @@ fn configure(args: &UpArgs) -> anyhow::Result<Config> {
         "--test keeps its backups in its own data folder, so that a reset removes them: leave `archive` out of the configuration"
     );
     ensure!(
+        config.floating_addresses.is_empty(),
+        "floating addresses move between hosts, and `quorate up` has one: use `quorate host`, or leave the setting out"
+    );
+    ensure!(
         args.with.is_none() || !config.forward.contains_key(DEFAULT),
         "--with and `forward` both name the endpoint for all other services: choose one"
     );

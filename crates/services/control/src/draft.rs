@@ -30,6 +30,14 @@ impl Draft {
         Draft(view.snapshot())
     }
 
+    /// A view of the draft as it is now.
+    #[must_use]
+    pub fn to_view(&self) -> View {
+        let view = View::default();
+        view.replace(self.0.clone());
+        view
+    }
+
     /// Reads the catalog from the whole log of a stopped voter.
     ///
     /// # Errors

@@ -99,6 +99,11 @@ pub trait EndpointPorts: Send + Sync {
     /// time. None when everything is taken.
     fn reserve(&self, wanted: EndpointAddress) -> Option<EndpointAddress>;
 
+    /// Reserves an address for a new endpoint. Unlike one that changes its port, it gets a floating address if the region has any.
+    fn reserve_new(&self, port: u16) -> Option<EndpointAddress> {
+        self.reserve(port.into())
+    }
+
     /// The DNS name reported for an endpoint; none if the host cannot resolve our names.
     fn name(&self, _region: &RegionName, _endpoint: &str) -> Option<String> {
         None

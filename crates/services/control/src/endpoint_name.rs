@@ -37,6 +37,12 @@ pub fn endpoint_name(region: &RegionName, id: &str) -> Option<String> {
     Some(format!("{label}.{before}{OWNER}.{region}.{domain}"))
 }
 
+/// The name of a region's API. No endpoint's name has so few labels.
+#[must_use]
+pub fn api_name(region: &RegionName) -> String {
+    format!("api.{region}.{}", NAME_DOMAINS[0])
+}
+
 /// The pseudo endpoint id for the second DNS name of a Memcached cluster's configuration endpoint. Clients switch auto discovery on
 /// when a name contains `.cfg.`. None for an id that is not a cache's main endpoint.
 #[must_use]

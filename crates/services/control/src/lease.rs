@@ -18,6 +18,7 @@ use crate::config::LeaseConfig;
 use crate::leader::{LeaderCalls, Repeat};
 use crate::messages::{Observations, RENEW, RenewQuestion, URGENT, WARNING};
 use crate::polling::Polling;
+use crate::recent_ports::RecentPorts;
 use crate::view::View;
 
 /// Keeps a node's session alive. Cheap to clone.
@@ -33,6 +34,7 @@ struct Shared {
     until: watch::Sender<Option<Instant>>,
     is_withdrawn: AtomicBool,
     polling: Polling,
+    ports: RecentPorts,
 }
 
 impl Lease {
@@ -47,6 +49,7 @@ impl Lease {
                 until: watch::Sender::new(None),
                 is_withdrawn: AtomicBool::new(false),
                 polling: Polling::default(),
+                ports: RecentPorts::default(),
             }),
         }
     }
@@ -61,6 +64,12 @@ impl Lease {
     #[must_use]
     pub fn polling(&self) -> &Polling {
         &self.shared.polling
+    }
+
+    /// The ports that the agents on this node have chosen for engines.
+    #[must_use]
+    pub fn recent_ports(&self) -> &RecentPorts {
+        &self.shared.ports
     }
 
     /// Whether the lease is currently valid.

@@ -21,6 +21,7 @@ mod endpoint_host;
 mod endpoint_name;
 mod error;
 mod events;
+mod exposure;
 mod health;
 mod leader;
 mod lease;
@@ -33,6 +34,7 @@ mod mirror;
 mod node_record;
 mod polling;
 mod port_table;
+mod recent_ports;
 mod record;
 mod recovery;
 mod remote;
@@ -62,9 +64,12 @@ pub use driver::{Driven, Progress, drive_all, register};
 pub use endpoint::{ClusterConfiguration, Endpoint, EndpointPorts, EndpointProtocol};
 pub use endpoint_address::EndpointAddress;
 pub use endpoint_host::EndpointHost;
-pub use endpoint_name::{NAME_DOMAINS, configuration_alias, endpoint_name, name_patterns};
+pub use endpoint_name::{
+    NAME_DOMAINS, api_name, configuration_alias, endpoint_name, name_patterns,
+};
 pub use error::CatalogError;
 pub use events::{Dated, event_id, forget_old_events};
+pub use exposure::{AddressChanges, ExposedEndpoint, ExposingService, Exposure, readdress_table};
 pub use health::HealthCheck;
 pub use lease::Lease;
 pub use leaving::Leaving;
@@ -74,6 +79,7 @@ pub use mirror::Mirror;
 pub use node_record::NodeRecord;
 pub use polling::{Polling, keep_recording, next_tick};
 pub use port_table::{PortClaim, PortTable};
+pub use recent_ports::RecentPorts;
 pub use record::{Record, Stored, key_of};
 pub use recovery::{
     Archived, AwaitedNodes, BackupDamage, DamageRemedy, Objects, Recoverable, RecoveryPlan,

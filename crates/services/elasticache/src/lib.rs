@@ -7,6 +7,7 @@ pub mod api;
 pub mod controller;
 pub mod decide;
 pub mod events;
+pub mod exposure;
 pub mod model;
 pub mod offerings;
 pub mod recovery;

@@ -11,6 +11,7 @@ pub mod controller;
 pub mod decide;
 pub mod effective;
 pub mod events;
+pub mod exposure;
 pub mod global;
 pub mod logs;
 pub mod model;

@@ -1,4 +1,4 @@
-// The installation: its nodes, engines, keys and audit log.
+// The installation: its nodes, addresses, security groups, engines, keys and audit log.
 
 import { cloudTrail, list, send } from "../aws.js";
 import { button, form, h, input, table } from "../dom.js";
@@ -9,6 +9,7 @@ import { dateTime, hint, listing, panel, tabs, yesOrNo } from "../parts.js";
 import { part, redraw, regionNames } from "../state.js";
 import { t, term } from "../words.js";
 import { keysView } from "./keys.js";
+import { addressesPanel, groupsPanel } from "./network.js";
 
 /** @param {string} region */
 function nodes(region) {
@@ -117,6 +118,8 @@ function audit(region) {
 /** @type {Record<string, {title: string, draw: (name?: string) => import("../dom.js").Child}>} */
 const TABS = {
   nodes: { title: t("Nodes and zones"), draw: () => regionNames().map(nodes) },
+  addresses: { title: t("Addresses"), draw: () => regionNames().map(addressesPanel) },
+  groups: { title: t("Security groups"), draw: () => regionNames().map(groupsPanel) },
   engines: { title: t("Engines"), draw: () => regionNames().map(engines) },
   keys: { title: t("Users and keys"), draw: keysView },
   audit: { title: t("Audit log"), draw: () => regionNames().map(audit) },

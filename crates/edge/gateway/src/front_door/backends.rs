@@ -83,6 +83,12 @@ impl Switch {
         self.state.borrow().is_cut_off
     }
 
+    /// Whether the gateway has started, and reaches a catalog.
+    pub(crate) fn is_healthy(&self) -> bool {
+        let state = self.state.borrow();
+        state.is_ready && !state.is_cut_off
+    }
+
     /// Waits until a client requests a reset of test mode. The API listener's backends are disconnected by then.
     pub async fn reset_requested(&self) {
         self.reset.notified().await;

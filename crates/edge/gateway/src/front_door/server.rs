@@ -16,7 +16,7 @@ use quorate_wire::sigv4::Verifier;
 use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
@@ -45,6 +45,7 @@ const REFUSED_BYTES_MAX: u64 = 1 << 20;
 /// The API's listener, bound and not yet served.
 pub struct FrontDoor {
     listener: TcpListener,
+    floating: watch::Sender<Option<Arc<TcpListener>>>,
     state: ListenerState,
     tls: ListenerTls,
 }
@@ -67,6 +68,7 @@ impl FrontDoor {
         };
         Ok(FrontDoor {
             listener,
+            floating: watch::Sender::default(),
             state,
             tls: ListenerTls::default(),
         })
@@ -76,6 +78,12 @@ impl FrontDoor {
     #[must_use]
     pub fn tls(&self) -> ListenerTls {
         self.tls.clone()
+    }
+
+    /// The handle that sets a second listener, for the API's floating address.
+    #[must_use]
+    pub fn floating_listener(&self) -> watch::Sender<Option<Arc<TcpListener>>> {
+        self.floating.clone()
     }
 
     /// Where it listens, with the port that the kernel chose when the settings say 0.
@@ -94,9 +102,11 @@ impl FrontDoor {
     async fn accept(self, shutdown: CancellationToken) {
         let FrontDoor {
             listener,
+            floating,
             state,
             tls,
         } = self;
+        let mut second = floating.subscribe();
         let state = Arc::new(state);
         let slots = ConnectionSlots::new(state.config.connections_max);
         let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
@@ -105,6 +115,7 @@ impl FrontDoor {
             let accepted = tokio::select! {
                 () = shutdown.cancelled() => break,
                 accepted = listener.accept() => accepted,
+                Some(accepted) = accept_second(&mut second) => accepted,
             };
             match accepted {
                 Ok((stream, peer)) => {
@@ -142,6 +153,7 @@ impl FrontDoor {
             }
         }
         drop(listener);
+        floating.send_replace(None);
         connections.close();
         if tokio::time::timeout(state.config.shutdown_timeout(), connections.wait())
             .await
@@ -151,6 +163,19 @@ impl FrontDoor {
                 left = connections.len(),
                 "the front door stopped with requests in progress"
             );
+        }
+    }
+}
+
+/// Accepts a connection at whichever listener is set. None if none can be any more.
+async fn accept_second(
+    second: &mut watch::Receiver<Option<Arc<TcpListener>>>,
+) -> Option<io::Result<(TcpStream, SocketAddr)>> {
+    loop {
+        let listener = second.borrow_and_update().clone();
+        tokio::select! {
+            Some(accepted) = async { Some(listener?.accept().await) } => return Some(accepted),
+            changed = second.changed() => changed.ok()?,
         }
     }
 }

@@ -1,27 +1,28 @@
 //! The endpoints' DNS names, current and recent.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::net::{IpAddr, SocketAddr};
+use std::collections::VecDeque;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use rand::RngExt;
 use tokio_util::sync::CancellationToken;
 
-use crate::relay::Relay;
+use crate::front_door::Switch;
+use crate::relay::{Host, Relay, Zones};
 
 /// Settings of the DNS server for endpoints.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Clone)]
 pub struct NamesConfig {
     /// Where the server listens, by UDP and TCP.
     pub listen: SocketAddr,
+    /// Where the server also listens for the resolvers that the zones are delegated by, and the gateway's state of health.
+    pub delegated: Option<(SocketAddr, Arc<Switch>)>,
     /// How stale DNS answers are, to test an application against a lagging resolver.
     pub stale_ms: u64,
     /// The percentage of queries that fail, to test an application against a flapping resolver.
     pub failing_percent: u8,
 }
-
-type Addresses = Arc<BTreeMap<String, IpAddr>>;
 
 /// The DNS names of a relay's endpoints, with their addresses.
 pub(super) struct Names {
@@ -30,7 +31,7 @@ pub(super) struct Names {
     /// A DNS name that only this gateway serves. Resolving it proves that the host's resolver reaches us.
     pub(super) probe: String,
     /// Recent versions of the name table, oldest first. Deliberately stale answers are served from the first.
-    seen: Mutex<VecDeque<(Instant, Addresses)>>,
+    seen: Mutex<VecDeque<(Instant, Arc<Zones>)>>,
 }
 
 impl Names {
@@ -50,15 +51,23 @@ impl Names {
     }
 
     /// Resolves a lower-case DNS name to the address that is currently served for it.
-    pub(super) fn find(&self, name: &str) -> Option<IpAddr> {
-        if name == self.probe {
-            return Some(self.config.listen.ip());
-        }
-        self.served().get(name).copied()
+    pub(super) fn find(&self, zones: &Zones, name: &str) -> Option<Host> {
+        let probe = (name == self.probe).then(|| Host {
+            address: self.config.listen.ip(),
+            may_change: false,
+            is_certain: true,
+        });
+        probe.or_else(|| zones.names.get(name).copied())
+    }
+
+    /// Whether other gateways answer for the same zones, and may know better because this one reaches no catalog.
+    pub(super) fn is_out_of_touch(&self) -> bool {
+        let delegated = self.config.delegated.as_ref();
+        delegated.is_some_and(|(_, switch)| !switch.is_healthy())
     }
 
     /// The DNS names and addresses currently served. They lag by the configured staleness.
-    fn served(&self) -> Addresses {
+    pub(super) fn served(&self) -> Arc<Zones> {
         let seen = self.seen.lock().expect("no holder panics");
         let newest = seen.iter().rev().find(|(since, _)| self.is_served(*since));
         newest.map(|(_, names)| names.clone()).unwrap_or_default()
@@ -70,7 +79,7 @@ impl Names {
     }
 
     fn learn(&self) {
-        let names = Arc::new(self.relay.names());
+        let names = Arc::new(self.relay.zones());
         let mut seen = self.seen.lock().expect("no holder panics");
         if seen.back().is_none_or(|(_, last)| *last != names) {
             seen.push_back((Instant::now(), names));

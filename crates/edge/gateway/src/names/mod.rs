@@ -41,16 +41,20 @@ pub enum Resolution {
 /// `note` is the file that records the host's [`Resolution`], once DNS is set up. Returns the DNS server's address.
 ///
 /// # Errors
-/// When the server's port is taken; the hosts file is maintained all the same.
+/// The outer error if the port for delegated zones is taken. The inner one if the other is; the hosts file is maintained all the
+/// same.
 pub async fn start(
     config: NamesConfig,
     relay: &Relay,
     note: PathBuf,
     stop: &CancellationToken,
-) -> io::Result<SocketAddr> {
+) -> io::Result<io::Result<SocketAddr>> {
     let names = Arc::new(known::Names::new(config, relay.clone()));
     tokio::spawn(known::follow(names.clone(), stop.clone()));
-    let listens = serve::start(names.clone(), stop).await;
+    if let Some((at, _)) = &names.config.delegated {
+        serve::start(names.clone(), *at, stop).await?;
+    }
+    let listens = serve::start(names.clone(), names.config.listen, stop).await;
     let mut check = Check::new(names, note);
     // Test DNS resolution before the first request, so that the API keeps reporting DNS names across a restart. A slow resolver
     // is not waited for.
@@ -60,7 +64,7 @@ pub async fn start(
         "checked whether this host resolves endpoint names"
     );
     tokio::spawn(check.watch(stop.clone()));
-    listens
+    Ok(listens)
 }
 
 #[cfg(test)]

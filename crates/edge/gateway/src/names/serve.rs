@@ -22,8 +22,12 @@ const IDLE: Duration = Duration::from_secs(5);
 const CONNECTIONS: usize = 32;
 
 /// Starts the DNS server on one port for UDP and TCP, and returns its address.
-pub(super) async fn start(names: Arc<Names>, stop: &CancellationToken) -> io::Result<SocketAddr> {
-    let datagrams = UdpSocket::bind(names.config.listen).await?;
+pub(super) async fn start(
+    names: Arc<Names>,
+    listen: SocketAddr,
+    stop: &CancellationToken,
+) -> io::Result<SocketAddr> {
+    let datagrams = UdpSocket::bind(listen).await?;
     let at = datagrams.local_addr()?;
     let streams = TcpListener::bind(at).await?;
     let stopped = stop.clone();

@@ -32,11 +32,12 @@ async fn world(stale_ms: u64, failing_percent: u8) -> World {
     let at = loop {
         let config = NamesConfig {
             listen: "127.0.0.1:0".parse().unwrap(),
+            delegated: None,
             stale_ms,
             failing_percent,
         };
         let note = PathBuf::from("/nowhere/names");
-        match start(config, &relay, note, &stop).await {
+        match start(config, &relay, note, &stop).await.unwrap() {
             // The port that was chosen for UDP is already in use for TCP, so try another.
             Err(e) if e.to_string().contains("in use") => {}
             started => break started.unwrap(),
@@ -107,6 +108,16 @@ async fn names_lead_to_endpoints() {
             "db2.quorate.us-east-1.rds.internal.",
             RecordType::A,
             ResponseCode::NXDomain,
+        ),
+        (
+            "quorate.us-east-1.rds.internal.",
+            RecordType::A,
+            ResponseCode::NoError,
+        ),
+        (
+            "us-east-1.cache.internal.",
+            RecordType::A,
+            ResponseCode::NoError,
         ),
         ("rds.internal.", RecordType::SOA, ResponseCode::NoError),
         ("xrds.internal.", RecordType::A, ResponseCode::Refused),

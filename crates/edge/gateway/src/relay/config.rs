@@ -4,16 +4,19 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use quorate_control::EndpointAddress;
-use serde::{Deserialize, Serialize};
+use quorate_network::ExposingServices;
 
 /// Settings of the relays.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[derive(Clone)]
 pub struct RelayConfig {
     /// The address that endpoints share.
     pub address: IpAddr,
     /// Further IP addresses, for endpoints whose port is already taken at the shared address.
     pub own_addresses: Vec<IpAddr>,
+    /// The services whose records name security groups.
+    pub services: ExposingServices,
+    /// Whether the regions' DNS zones are delegated to the gateways, so that the API always reports names.
+    pub is_delegated: bool,
     /// Whether the gateway runs in a container. Endpoints then listen on all addresses, and take only ports of the range that the
     /// container publishes.
     pub published: bool,
@@ -57,6 +60,8 @@ impl Default for RelayConfig {
         RelayConfig {
             address: IpAddr::V4(Ipv4Addr::LOCALHOST),
             own_addresses: Vec::new(),
+            services: ExposingServices::default(),
+            is_delegated: false,
             published: false,
             port_first: 15_432,
             port_last: 15_931,

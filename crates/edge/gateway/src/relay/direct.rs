@@ -11,7 +11,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{SocketAddr, SocketAddrV4, UdpSocket};
+use std::net::{SocketAddr, UdpSocket};
 use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -34,7 +34,7 @@ const TAKEN: Duration = Duration::from_millis(50);
 /// listening on its address.
 pub(crate) async fn lead(line: &EndpointState) {
     let at = line.at.on(line.shared.config.address);
-    let (Some(steering), SocketAddr::V4(at)) = (&line.shared.steering, at) else {
+    let Some(steering) = &line.shared.steering else {
         return;
     };
     let mut leader = Leader {
@@ -55,7 +55,7 @@ pub(crate) async fn lead(line: &EndpointState) {
 
 struct Leader<'s> {
     steering: &'s Steering,
-    at: SocketAddrV4,
+    at: SocketAddr,
     /// The database servers to which the kernel has steered connections, since such connections were last cut.
     led: BTreeSet<(Epoch, SocketAddr)>,
 }
@@ -112,10 +112,7 @@ impl Leader<'_> {
         let &[target] = held.addresses.as_slice() else {
             return false;
         };
-        let SocketAddr::V4(server) = target else {
-            return false;
-        };
-        if !held.direct || !is_here(target) {
+        if !held.direct || target.is_ipv4() != self.at.is_ipv4() || !is_here(target) {
             return false;
         }
         let mut pause = PAUSE;
@@ -127,7 +124,7 @@ impl Leader<'_> {
                 EndpointProtocol::Opaque | EndpointProtocol::Memcached => true,
             };
             if lets_in {
-                let found = tokio::task::spawn_blocking(move || find_listener(server)).await;
+                let found = tokio::task::spawn_blocking(move || find_listener(target)).await;
                 match found.map_err(io::Error::other).flatten() {
                     Ok(Some(listener)) => {
                         // Record the database server before steering begins, so that a later cut finds every steered connection.
@@ -179,7 +176,7 @@ impl Leader<'_> {
 
 /// Resets the connections that the kernel steered from `at` to a database, and returns their number. Relayed ones are spared: they
 /// belong to this process's user, which engines never run as.
-fn cut_led(at: SocketAddrV4) -> io::Result<u64> {
+fn cut_led(at: SocketAddr) -> io::Result<u64> {
     let (count, waiting) = cut_those(at, &[])?;
     if waiting.is_empty() {
         return Ok(count);
@@ -192,7 +189,7 @@ fn cut_led(at: SocketAddrV4) -> io::Result<u64> {
 
 /// Cuts the connections to `at` that engines hold, and the unaccepted ones in `waited`. Returns the number cut, and the remaining
 /// unaccepted connections.
-fn cut_those(at: SocketAddrV4, waited: &[Connection]) -> io::Result<(u64, Vec<Connection>)> {
+fn cut_those(at: SocketAddr, waited: &[Connection]) -> io::Result<(u64, Vec<Connection>)> {
     let own = Owner::User(nix::unistd::geteuid().as_raw());
     let mut count = 0;
     let mut waiting = Vec::new();

@@ -3,16 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::available_parallelism;
+use std::time::Duration;
 
 use quorate_base::RegionName;
 use quorate_control::{
-    Endpoint, EndpointAddress, EndpointPorts, EndpointProtocol, Mirror, Stored, View,
+    CatalogError, Endpoint, EndpointAddress, EndpointPorts, EndpointProtocol, Mirror, Stored, View,
     configuration_alias, endpoint_name, key_of,
 };
+use quorate_network::{Admission, ApiAddress};
 use quorate_steering::Steering;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore, broadcast, watch};
@@ -21,11 +23,13 @@ use tokio_util::sync::CancellationToken;
 use super::terminator::Terminator;
 use crate::relay::cancel::CancelHandler;
 use crate::relay::config::RelayConfig;
+use crate::relay::filter::SourceFilter;
 use crate::relay::lanes::Lanes;
 use crate::relay::listen::listen;
-use crate::relay::ports::Reservations;
+use crate::relay::ports::{FLOATING_RESERVATION, Reservations};
 use crate::relay::slot::{Slot, Targets};
 use crate::relay::stats::{EndpointReport, RelayStats, RelayStatsRead};
+use crate::relay::zone::{RegionNames, Zones};
 
 /// The capacity of the channel that reports client connections to an endpoint without a server. A lost report is repeated.
 const WAKEUPS_MAX: usize = 1_024;
@@ -45,7 +49,8 @@ pub(crate) struct Shared {
     reservations: Reservations,
     terminator: Mutex<Option<Arc<dyn Terminator>>>,
     lines: Mutex<BTreeMap<(RegionName, String), Arc<EndpointState>>>,
-    /// A counter that is incremented whenever an endpoint is added, removed or moved.
+    regions: Mutex<BTreeMap<RegionName, (Arc<SourceFilter>, RegionNames)>>,
+    /// A counter that is incremented whenever an endpoint is added, removed or moved, or its name leads elsewhere.
     changes: watch::Sender<u64>,
     /// Broadcasts the endpoints at which a client is waiting because no database serves them.
     pub(crate) wakeups: broadcast::Sender<(RegionName, String)>,
@@ -67,7 +72,16 @@ pub(crate) struct EndpointState {
     /// Notified of each connection that reaches the relay, although the kernel should steer it straight to the database.
     pub(crate) wakeup: Notify,
     pub(crate) places: Arc<Semaphore>,
+    pub(crate) filter: Arc<SourceFilter>,
     pub(crate) shared: Arc<Shared>,
+}
+
+impl EndpointState {
+    fn names(&self) -> impl Iterator<Item = String> {
+        let alias = self.slot.cluster().and(configuration_alias(&self.id));
+        let ids = [self.id.clone()].into_iter().chain(alias);
+        ids.filter_map(|id| endpoint_name(&self.region, &id))
+    }
 }
 
 /// A cheaply cloned handle to a gateway's TCP relays for database endpoints. They stop when their cancellation token fires.
@@ -105,6 +119,7 @@ impl Relay {
             cancels,
             reservations: Reservations::default(),
             lines: Mutex::default(),
+            regions: Mutex::default(),
             terminator: Mutex::default(),
             changes: watch::Sender::default(),
             wakeups: broadcast::Sender::new(WAKEUPS_MAX),
@@ -125,44 +140,75 @@ impl Relay {
     /// Follows the endpoint records of a region's catalog until the relay stops.
     pub fn follow(&self, region: RegionName, view: View) {
         let shared = Arc::clone(&self.shared);
-        self.shared.control.spawn(async move {
-            let mut wakeup = view.watch(&[key_of::<Endpoint>("")]);
-            let mut endpoints = Mirror::default();
-            loop {
-                wakeup.borrow_and_update();
-                let mut ids = BTreeSet::new();
-                match endpoints.refresh_with(&view, |stored| ids.extend([stored.id.clone()])) {
-                    Ok(()) => shared.apply(&region, &endpoints, &ids),
-                    Err(error) => {
-                        tracing::error!(%region, %error, "the endpoints cannot be read: they stay unchanged");
-                    }
-                }
-                tokio::select! {
-                    changed = wakeup.changed() => if changed.is_err() { return },
-                    () = shared.stop.cancelled() => return,
-                }
-            }
-        });
+        let following = async move { shared.follow(region, view).await };
+        let stop = self.shared.stop.clone();
+        self.shared
+            .control
+            .spawn(stop.run_until_cancelled_owned(following));
     }
 
     /// Frees a stopped relay's ports and memory, by breaking the reference cycle with its endpoints.
     pub fn release(&self) {
         self.shared.reservations.clear();
         self.shared.lines().clear();
+        self.shared.regions().clear();
         *self.shared.terminator() = None;
     }
 
-    /// The IP address of each endpoint's DNS name.
+    /// The IP address of each endpoint's DNS name, for clients on this host.
     #[must_use]
     pub fn names(&self) -> BTreeMap<String, IpAddr> {
         let lines = self.shared.lines();
         let named = lines.values().flat_map(|line| {
-            let alias = line.slot.cluster().and(configuration_alias(&line.id));
-            let ids = [line.id.clone()].into_iter().chain(alias);
             let ip = line.at.on(self.shared.config.address).ip();
-            ids.filter_map(move |id| Some((endpoint_name(&line.region, &id)?, ip)))
+            line.names().map(move |name| (name, ip))
         });
         named.collect()
+    }
+
+    /// The names that the gateway's DNS server answers for.
+    pub(crate) fn zones(&self) -> Zones {
+        let own = self.shared.config.address;
+        let mut zones = Zones::default();
+        let lines: Vec<_> = self.shared.lines().values().cloned().collect();
+        for (region, (_, names)) in self.shared.regions().iter() {
+            names.add_own(&mut zones, region, own);
+            for line in lines.iter().filter(|line| line.region == *region) {
+                let host = names.host(line.at, &line.slot.targets().addresses, own);
+                zones.names.extend(line.names().map(|name| (name, host)));
+            }
+        }
+        zones
+    }
+
+    /// Reserves a floating address and port for an endpoint that is about to be recorded. False if this host cannot listen there.
+    #[must_use]
+    pub fn reserve_floating(&self, at: SocketAddr) -> bool {
+        self.expire_after(FLOATING_RESERVATION);
+        self.shared.reservations.reserve_floating(at)
+    }
+
+    /// The addresses that are reserved, and not yet in a record.
+    #[must_use]
+    pub fn reservations(&self) -> Vec<EndpointAddress> {
+        self.shared.reservations.addresses()
+    }
+
+    fn expire_after(&self, time: Duration) {
+        let shared = Arc::clone(&self.shared);
+        self.shared.control.spawn(async move {
+            tokio::time::sleep(time).await;
+            shared.reservations.expire();
+        });
+    }
+
+    /// The connections that security groups have refused at this gateway, by region and resource.
+    #[must_use]
+    pub fn refusals(&self) -> BTreeMap<RegionName, BTreeMap<String, u64>> {
+        let regions = self.shared.regions().clone().into_iter();
+        regions
+            .map(|(region, (filter, _))| (region, filter.refusals()))
+            .collect()
     }
 
     /// Subscribes to a counter that changes whenever an endpoint is added, removed or moved.
@@ -198,7 +244,7 @@ impl Relay {
         &self,
         region: &RegionName,
         endpoint: &str,
-        target: std::net::SocketAddr,
+        target: SocketAddr,
         packet: Vec<u8>,
     ) {
         let Some(handler) = self.shared.cancels.clone() else {
@@ -261,17 +307,13 @@ impl EndpointPorts for Relay {
             shared.lines().values().map(|line| line.at).collect();
         let owns = |at| owned.contains(&at);
         let reserved = shared.reservations.reserve(wanted, &shared.config, owns)?;
-        let expiring = Arc::clone(shared);
-        shared.control.spawn(async move {
-            tokio::time::sleep(expiring.config.reservation()).await;
-            expiring.reservations.expire();
-        });
+        self.expire_after(shared.config.reservation());
         Some(reserved)
     }
 
     fn name(&self, region: &RegionName, endpoint: &str) -> Option<String> {
         let reports_names = self.shared.reports_names.load(Ordering::Relaxed);
-        reports_names
+        (reports_names || self.shared.config.is_delegated)
             .then(|| endpoint_name(region, endpoint))
             .flatten()
     }
@@ -290,10 +332,70 @@ impl Shared {
         self.lines.lock().expect("no holder of the lock panics")
     }
 
+    fn regions(
+        &self,
+    ) -> std::sync::MutexGuard<'_, BTreeMap<RegionName, (Arc<SourceFilter>, RegionNames)>> {
+        self.regions.lock().expect("no holder of the lock panics")
+    }
+
+    async fn follow(self: Arc<Shared>, region: RegionName, view: View) {
+        let own = vec![key_of::<Endpoint>(""), key_of::<ApiAddress>("")];
+        let mut wakeup = view.watch(&[own, Admission::keys(self.config.services)].concat());
+        let mut endpoints = Mirror::default();
+        let filter = Arc::<SourceFilter>::default();
+        self.regions()
+            .insert(region.clone(), (filter.clone(), RegionNames::default()));
+        loop {
+            wakeup.borrow_and_update();
+            let mut ids = BTreeSet::new();
+            if let Err(error) =
+                endpoints.refresh_with(&view, |stored| ids.extend([stored.id.clone()]))
+            {
+                tracing::error!(%region, %error, "the endpoints cannot be read: they stay unchanged");
+            }
+            // Read the restrictions after the endpoints, so that they cover each of those.
+            match Admission::read(&view, self.config.services) {
+                Ok(admission) => {
+                    if filter.restrict(admission.endpoints, &self.config).await {
+                        ids.extend(endpoints.iter().map(|stored| stored.id.clone()));
+                    }
+                }
+                Err(error) => {
+                    tracing::error!(%region, %error, "the security groups cannot be read: they stay unchanged")
+                }
+            }
+            self.apply(&region, &filter, &endpoints, &ids);
+            if let Err(error) = self.update_names(&region, &view, !ids.is_empty()) {
+                tracing::error!(%region, %error, "the region's hosts cannot be read: names lead where they did");
+            }
+            if wakeup.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    fn update_names(
+        &self,
+        region: &RegionName,
+        view: &View,
+        has_new_servers: bool,
+    ) -> Result<(), CatalogError> {
+        let names = RegionNames::read(view, &self.config)?;
+        let mut has_changed = has_new_servers && names.follow_servers();
+        if let Some((_, known)) = self.regions().get_mut(region).filter(|it| it.1 != names) {
+            (*known, has_changed) = (names, true);
+        }
+        if has_changed {
+            self.changes.send_modify(|version| *version += 1);
+        }
+        Ok(())
+    }
+
     /// Reconciles these endpoints' listeners and targets with the region's catalog.
     fn apply(
         self: &Arc<Shared>,
         region: &RegionName,
+        filter: &Arc<SourceFilter>,
         endpoints: &Mirror<Endpoint>,
         ids: &BTreeSet<String>,
     ) {
@@ -321,7 +423,7 @@ impl Shared {
             let targets = Targets {
                 addresses: record.targets.clone(),
                 epoch: record.epoch,
-                direct: record.direct,
+                direct: record.direct && filter.allows_bypass(record.at),
                 draining: record.draining.clone(),
             };
             let key = (region.clone(), id);
@@ -330,7 +432,7 @@ impl Shared {
                 line.slot.set_cluster(record.cluster);
                 continue;
             }
-            let line = self.begin(&key, record, targets);
+            let line = self.begin(&key, filter, record, targets);
             lines.insert(key, line);
             changed = true;
         }
@@ -366,6 +468,7 @@ impl Shared {
     fn begin(
         self: &Arc<Shared>,
         (region, id): &(RegionName, String),
+        filter: &Arc<SourceFilter>,
         record: Endpoint,
         targets: Targets,
     ) -> Arc<EndpointState> {
@@ -381,6 +484,7 @@ impl Shared {
             leads: AtomicBool::new(false),
             wakeup: Notify::new(),
             places: Arc::new(Semaphore::new(self.config.connections_max)),
+            filter: Arc::clone(filter),
             shared: Arc::clone(self),
         });
         let reserved = self.reservations.claim(record.at);

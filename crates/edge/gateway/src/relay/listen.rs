@@ -7,13 +7,15 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_control::EndpointProtocol;
+use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::relay::connection::carry;
 use crate::relay::direct::lead;
+use crate::relay::filter::Client;
 use crate::relay::follow::EndpointState;
-use crate::relay::ports::bind;
+use crate::relay::ports::{bind, bind_floating};
 use crate::relay::stats::add;
 
 /// Backoff after `accept` fails, as when file descriptors run out.
@@ -79,6 +81,11 @@ async fn bind_at_last(line: &EndpointState) -> TcpListener {
     let pause_max = Duration::from_millis(config.bind_pause_max_ms).max(BIND_PAUSE);
     let mut pause = BIND_PAUSE;
     let mut tries = 0_u32;
+    let bind = if line.at.host.is_some() {
+        bind_floating
+    } else {
+        bind
+    };
     loop {
         match bind(config.listens_at(line.at)).and_then(TcpListener::from_std) {
             Ok(listener) => return listener,
@@ -90,7 +97,7 @@ async fn bind_at_last(line: &EndpointState) -> TcpListener {
             Err(error) => {
                 tries += 1;
                 let why = if error.kind() == io::ErrorKind::AddrNotAvailable {
-                    "this host does not have an endpoint's address: the gateway on the host with that address serves it"
+                    "this host does not have its `endpoint_address`"
                 } else {
                     "an endpoint's port cannot be bound: its database is unreachable until the program that holds the \
                      port exits"
@@ -108,6 +115,16 @@ async fn bind_at_last(line: &EndpointState) -> TcpListener {
 fn hand_over(line: &Arc<EndpointState>, client: TcpStream, peer: SocketAddr) -> io::Result<()> {
     let shared = &line.shared;
     let config = &shared.config;
+    let ends = Client {
+        at: line.at,
+        peer: peer.ip(),
+        local: client.local_addr()?.ip(),
+    };
+    if !line.filter.admits(ends) {
+        // Reset the connection, as the kernel's filter does.
+        SockRef::from(&client).set_linger(Some(Duration::ZERO))?;
+        return Err(io::Error::other("no security group admits the source"));
+    }
     let terminator = shared.terminator().clone().filter(|it| it.serves(&line.id));
     let files = if terminator.is_some() {
         FILES_OF_TERMINATED
@@ -142,12 +159,15 @@ fn hand_over(line: &Arc<EndpointState>, client: TcpStream, peer: SocketAddr) -> 
     let task = shared.lanes.pick().spawn(async move {
         // Move the connection counter's guard into the task, so that it is released however the task ends.
         let open = open;
-        if let Ok(me) = receiver.await {
+        if let Ok((me, Some(_registration))) = receiver.await {
             carry(Arc::clone(&open.line), client, peer, me).await;
         }
     });
     // This send cannot fail: the task waits for its own abort handle before it does anything.
-    let _ = sender.send(task.abort_handle());
+    let _ = sender.send((
+        task.abort_handle(),
+        line.filter.register(ends, task.abort_handle()),
+    ));
     Ok(())
 }
 

@@ -12,6 +12,7 @@
 //!
 //! Invariants
 //! - A connection is relayed only while its target and epoch are its endpoint's current ones. Otherwise it is cut at once.
+//! - An endpoint's security groups are in force before it listens.
 //! - A port stays bound from its reservation or its record's appearance until the record goes.
 //! - No wait for a target is longer than `RelayConfig::wait_ms`.
 
@@ -19,6 +20,7 @@ mod cancel;
 mod config;
 mod connection;
 mod direct;
+mod filter;
 mod follow;
 mod lanes;
 mod listen;
@@ -28,6 +30,7 @@ mod readiness;
 mod slot;
 mod stats;
 mod terminator;
+mod zone;
 
 #[cfg(test)]
 mod tests;
@@ -35,5 +38,7 @@ mod tests;
 pub use cancel::CancelHandler;
 pub use config::RelayConfig;
 pub use follow::Relay;
+pub use ports::bind_floating;
 pub use stats::{EndpointReport, RelayStats, RelayStatsRead};
 pub use terminator::Terminator;
+pub(crate) use zone::{Host, Zones, name_server};

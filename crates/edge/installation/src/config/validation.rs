@@ -6,7 +6,7 @@ use anyhow::ensure;
 
 use super::Config;
 
-const OWN_ADDRESSES_MAX: usize = 1_024;
+pub(crate) const OWN_ADDRESSES_MAX: usize = 1_024;
 
 impl Config {
     /// Validates the settings. Call it again after applying command-line overrides.
@@ -33,6 +33,7 @@ impl Config {
             "engine_account: must name an account"
         );
         self.validate_tls()?;
+        self.validate_network()?;
         ensure!(
             self.engine_read_paths
                 .iter()
@@ -49,7 +50,7 @@ impl Config {
             first > 0 && first <= last,
             "endpoint_ports: {first} to {last} is not a valid range"
         );
-        let own = self.own_ranges().map(|range| range.len());
+        let own = self.own_ranges().map(|range| range.size());
         ensure!(
             own.fold(0, usize::saturating_add) <= OWN_ADDRESSES_MAX,
             "endpoint_addresses: must have at most {OWN_ADDRESSES_MAX} addresses: every certificate lists all of them"

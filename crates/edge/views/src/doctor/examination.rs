@@ -66,11 +66,18 @@ async fn of_region(
         archive::key(layout, &region).await?,
     ];
     findings.extend(receivers.and_then(|receivers| undelivered(&status, receivers)));
+    let advice = status.network.warnings.iter();
+    findings.extend(advice.map(|it| Finding::warning("endpoints", &it.found, it.remedy)));
     for node in &status.nodes {
         findings.extend(node.warnings.iter().map(|(subject, warning)| {
-            let remedy = match subject.starts_with(quorate_folders::UNENCRYPTED) {
-                true => "docs/reference/encryption.md has the steps.",
-                false => "docs/how-to/disasters.md has the steps.",
+            let remedy = match subject {
+                it if it.starts_with(quorate_folders::UNENCRYPTED) => {
+                    "docs/reference/encryption.md has the steps."
+                }
+                it if it.starts_with(quorate_network::WARNING_PREFIX) => {
+                    "docs/reference/endpoints.md has the steps."
+                }
+                _ => "docs/how-to/disasters.md has the steps.",
             };
             Finding::warning("node", format!("{}: {warning}", node.node), remedy)
         }));

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_control::{CatalogError, Remote};
+use quorate_control::{CatalogError, Remote, Session};
 use quorate_dynamodb::survey::TableSurvey;
+use quorate_network::REFUSALS_KEY;
 
 use crate::metrics::backups::backups;
 use crate::metrics::disks::{Disk, damaged_copies, retired_copies};
-use crate::metrics::family;
 use crate::metrics::resources::Resource;
+use crate::metrics::{family, kind_of};
 use crate::status::RegionStatus;
 
 /// A Prometheus gauge's name and help text.
@@ -56,6 +57,19 @@ const BACKUP_FAILING: Family = (
     "Whether the last trial restore failed, or a table's backup is stuck.",
 );
 
+const ADDRESS_HELD: Family = (
+    "floating_address_held",
+    "Whether a host answers at the floating address, and no other machine does.",
+);
+const ADDRESSES_SPARE: Family = (
+    "floating_addresses_spare",
+    "Floating addresses that no endpoint uses.",
+);
+const NODE_REFUSALS: Family = (
+    "node_security_group_refusals_total",
+    "Connections to engines' own ports that security groups refused.",
+);
+
 /// One region's health samples, each with its metric family, its labels other than the region, and its value.
 pub(super) struct Samples(Vec<(Family, String, u64)>);
 
@@ -77,6 +91,21 @@ impl Samples {
             samples.add(DISK_SIZE, &labels, disk.map(|d| d.size_bytes));
             samples.add(DAMAGED, &labels, damaged_copies(&session));
             samples.add(RETIRED, &labels, retired_copies(&session));
+            samples.add_refusals(&labels, &session);
+        }
+        let network = &status.network;
+        samples.add(
+            ADDRESSES_SPARE,
+            "",
+            network.api.map(|_| network.spare as u64),
+        );
+        for it in &network.addresses {
+            let is_held = it.holder.is_some() && it.rival.is_none();
+            samples.add(
+                ADDRESS_HELD,
+                &format!(",address=\"{}\"", it.address),
+                Some(is_held.into()),
+            );
         }
         let catalog = remote.catalog();
         let now = UnixMillis::now();
@@ -102,6 +131,18 @@ impl Samples {
     fn add(&mut self, family: Family, labels: &str, value: Option<u64>) {
         let sample = value.map(|value| (family, labels.to_owned(), value));
         self.0.extend(sample);
+    }
+
+    fn add_refusals(&mut self, labels: &str, session: &Session) {
+        let report = session.observed.get(REFUSALS_KEY).filter(|_| session.alive);
+        let counts = report.and_then(|it| serde_json::from_slice::<BTreeMap<String, u64>>(it).ok());
+        for (resource, count) in counts.into_iter().flatten() {
+            self.add(
+                NODE_REFUSALS,
+                &format!("{labels},resource=\"{resource}\""),
+                Some(count),
+            );
+        }
     }
 
     fn add_resource(&mut self, labels: &str, writes: Option<bool>, (all, ready): (usize, usize)) {
@@ -141,11 +182,14 @@ pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, Samples
         RETIRED,
         BACKUP_LAG,
         BACKUP_FAILING,
+        ADDRESS_HELD,
+        ADDRESSES_SPARE,
+        NODE_REFUSALS,
     ] {
         let values = regions.iter().flat_map(|(region, samples)| {
             let own = samples.0.iter().filter(move |sample| sample.0 == wanted);
             own.map(move |(_, labels, value)| (format!("{{region=\"{region}\"{labels}}}"), *value))
         });
-        family(page, name, help, "gauge", values);
+        family(page, name, help, kind_of(name), values);
     }
 }

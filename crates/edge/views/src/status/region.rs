@@ -8,6 +8,8 @@ use quorate_base::{Epoch, NodeId, RegionName, ZoneName};
 use quorate_control::{NodeRecord, Remote, Session, Stored};
 use quorate_dynamodb::survey::{Surveyor, TableSurvey};
 use quorate_elasticache::model::{Cache, Sentinel, Watched};
+use quorate_installation::network::EXPOSING_SERVICES;
+use quorate_network::NetworkStatus;
 use quorate_rds::blue_green::Deployment;
 use quorate_rds::clusters::model::{Cluster, Volume};
 use quorate_rds::global::GlobalCluster;
@@ -51,6 +53,8 @@ pub struct RegionStatus {
     pub sentinels: Vec<SentinelStatus>,
     /// DynamoDB's tables with their partitions; empty if the nodes were not queried.
     pub tables: Vec<TableSurvey>,
+    /// Floating addresses, security groups, and the endpoints that lack protection.
+    pub network: NetworkStatus,
 }
 
 /// The status of one node of a region.
@@ -204,6 +208,7 @@ pub async fn region_status(
             .filter_map(|stored| caches::sentinel(stored, &session))
             .collect(),
         tables,
+        network: NetworkStatus::read(view, &sessions, EXPOSING_SERVICES)?,
     })
 }
 

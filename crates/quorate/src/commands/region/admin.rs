@@ -137,6 +137,7 @@ impl AdminFolder {
             map: &self.map,
             directory,
             config: Some(&config),
+            floating_addresses: &[],
         };
         hand_out(&inviter.invite(node)?.into_token(), out)?;
         say(&format!(

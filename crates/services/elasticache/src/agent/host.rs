@@ -294,8 +294,9 @@ impl AgentHost {
         let mut tried = (0..PORT_TRIES).map(|_| random.random_range(ports.clone()));
         let found = tried.find(fits).ok_or(EngineError::PortInUse {
             address: SocketAddr::new(ip, ports.start),
-        });
-        Ok(found?)
+        })?;
+        self.lease.recent_ports().add(SocketAddr::new(ip, found));
+        Ok(found)
     }
 
     pub(crate) async fn record_event(

@@ -41,6 +41,8 @@ impl Member {
             host: settings
                 .host
                 .clone()
+                // The name leads to the gateways' shared addresses, which a moved endpoint has left.
+                .filter(|_| cache.endpoint.host.is_none())
                 .unwrap_or_else(|| main.ip().to_string()),
             ports: [
                 cache.endpoint.port,

@@ -43,7 +43,7 @@ const CACHES: &[Row] = &[
     text("NotificationTopicArn", "CM").hidden(),
     words("NotificationTopicStatus", "M", &["active", "inactive"]).or("active").hidden(),
     acted(&["Port", "SnapshotName", "Tags", "TransitEncryptionEnabled"], "C"),
-    list("SecurityGroupIds", "CM", "SecurityGroupId").recorded(),
+    list("SecurityGroupIds", "CM", "SecurityGroupId"),
     refused(&["SnapshotArns"], "C", "name a snapshot of this region in SnapshotName"),
     number("SnapshotRetentionLimit", "CM", 0, 35).or("0").hidden(),
 ];
@@ -118,7 +118,7 @@ pub static TABLES: [Table; 9] = [
         refused(&["Integrations"], "C", "integrations are not offered, so leave it out"),
         text("KmsKeyId", "C"),
         only("NetworkType", "C", &["ipv4"], "endpoints have IPv4 addresses").in_response(),
-        list("SecurityGroupIds", "CM", "SecurityGroupId").recorded(),
+        list("SecurityGroupIds", "CM", "SecurityGroupId"),
         number("SnapshotRetentionLimit", "CM", 0, 35).or("0"),
         list("SubnetIds", "C", "SubnetId").recorded(),
     ]]),

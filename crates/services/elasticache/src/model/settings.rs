@@ -53,7 +53,7 @@ pub struct Settings {
     pub parameter_group: String,
     /// Name of the cache subnet group.
     pub subnet_group: String,
-    /// `SecurityGroupIds`: recorded as asked.
+    /// `SecurityGroupIds`.
     pub security_groups: Vec<String>,
     /// `SnapshotRetentionLimit`, days; 0 for none.
     pub snapshot_retention_days: u32,

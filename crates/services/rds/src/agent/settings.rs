@@ -173,9 +173,11 @@ pub fn listen_address(
 ) -> Result<SocketAddr, EngineError> {
     let ip = host.config.engine_ip;
     let known = known.filter(|at| at.ip() == ip && TcpListener::bind(at).is_ok());
-    known
+    let address = known
         .or_else(|| free_port(ip))
         .ok_or(EngineError::PortInUse {
             address: SocketAddr::new(ip, ENGINE_PORTS.start),
-        })
+        })?;
+    host.lease.recent_ports().add(address);
+    Ok(address)
 }

@@ -110,7 +110,7 @@ impl Context<'_> {
 
     /// Reserves a port for an endpoint: the one asked for when it is free, else another one.
     pub(crate) fn reserve_port(&self, requested: u16) -> Result<EndpointAddress> {
-        self.region.ports.reserve(requested.into()).ok_or_else(|| {
+        self.region.ports.reserve_new(requested).ok_or_else(|| {
             RdsError::InsufficientCapacity(format!(
                 "Port {requested} is in use, and so is every port of the range for endpoints. Delete an instance or widen the range."
             ))

@@ -70,7 +70,7 @@ pub struct Settings {
     /// their source.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_later_defaults: bool,
-    /// `VpcSecurityGroupIds`: recorded as asked.
+    /// `VpcSecurityGroupIds`.
     pub security_groups: Vec<String>,
     /// The secret that has the master password, where RDS made it.
     #[serde(default)]

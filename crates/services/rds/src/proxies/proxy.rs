@@ -78,7 +78,7 @@ pub struct ProxyEndpoint {
     pub tags: Vec<Tag>,
 }
 
-/// A proxy endpoint's network settings. They are only stored, since a region has one network.
+/// A proxy endpoint's network settings. The VPC and the subnets are only stored, since a region has one network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "they are AWS's members")]
 pub struct Network {

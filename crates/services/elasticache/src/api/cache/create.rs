@@ -38,11 +38,14 @@ pub(crate) struct Plan {
 
 /// Reserves an address with the wanted port. If that port is taken on every address, uses one from the endpoints' range.
 pub(crate) fn reserve(context: &Context<'_>, wanted: u16) -> Result<EndpointAddress> {
-    context.region.ports.reserve(wanted.into()).ok_or_else(|| {
-        ElastiCacheError::InsufficientCapacity(format!(
-            "Port {wanted} is in use, and so is every port of the range for endpoints. Delete a cache or widen the range."
-        ))
-    })
+    let reserved = context.region.ports.reserve_new(wanted);
+    reserved.ok_or_else(|| no_port(wanted))
+}
+
+fn no_port(wanted: u16) -> ElastiCacheError {
+    ElastiCacheError::InsufficientCapacity(format!(
+        "Port {wanted} is in use, and so is every port of the range for endpoints. Delete a cache or widen the range."
+    ))
 }
 
 impl Plan {
@@ -63,9 +66,12 @@ impl Plan {
         }
         match context.region.ports.reserve(main.with_port(wanted + 1)) {
             Some(reader) if reader.host == main.host => Ok((main, Some(reader))),
-            // Both endpoints must be on one host name. Port 0 requests a port from the configured range, which is on the shared
-            // address.
-            _ => Ok((reserve(context, 0)?, Some(reserve(context, 0)?))),
+            // Both endpoints must be on one host name. Port 0 requests a port from the configured range.
+            _ => {
+                let main = reserve(context, 0)?;
+                let reader = context.region.ports.reserve(main.with_port(0));
+                Ok((main, Some(reader.ok_or_else(|| no_port(wanted))?)))
+            }
         }
     }
 

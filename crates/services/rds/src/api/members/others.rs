@@ -97,7 +97,7 @@ pub static OTHERS: [Table; 14] = [
         ], "M"),
         acted(&["TargetRole"], "c"), acted(&["NewDBProxyEndpointName"], "m"), acted(&["ConnectionPoolConfig"], "G"),
         acted(&["DBClusterIdentifiers", "DBInstanceIdentifiers"], "R"),
-        recorded(&["VpcSubnetIds"], "Cc"), recorded(&["VpcSecurityGroupIds"], "Ccm"), recorded(&["SecurityGroups"], "M"),
+        recorded(&["VpcSubnetIds"], "Cc"), acted(&["VpcSecurityGroupIds"], "Ccm"), acted(&["SecurityGroups"], "M"),
         only("DefaultAuthScheme", "CM", &["NONE"], "give each user a secret, with IAMAuth REQUIRED"),
         only("EndpointNetworkType", "Cc", &["IPV4"], "a region has one network"),
         only("TargetConnectionNetworkType", "C", &["IPV4"], "a region has one network"),

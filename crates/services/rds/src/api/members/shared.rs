@@ -68,5 +68,4 @@ pub(super) const ROWS: &[Row] = &[
 ];
 
 /// The request parameter for security groups.
-pub(super) const SECURITY_GROUPS: Row =
-    list("VpcSecurityGroupIds", SETS, "VpcSecurityGroupId").recorded();
+pub(super) const SECURITY_GROUPS: Row = list("VpcSecurityGroupIds", SETS, "VpcSecurityGroupId");

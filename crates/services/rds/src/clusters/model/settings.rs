@@ -51,7 +51,7 @@ pub struct ClusterSettings {
     pub deletion_protection: bool,
     /// `EnableIAMDatabaseAuthentication`: whether users can log in with IAM tokens.
     pub iam_authentication: bool,
-    /// `VpcSecurityGroupIds`: recorded as asked.
+    /// `VpcSecurityGroupIds`.
     pub security_groups: Vec<String>,
     /// The secret that has the master password, where RDS made it.
     #[serde(default)]

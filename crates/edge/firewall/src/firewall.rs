@@ -1,0 +1,97 @@
+//! The filter's state: its rules, and the refusals that they have counted.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use ipnet::IpNet;
+
+use quorate_steering::{all_connections, cut};
+
+use crate::netlink::NetfilterSocket;
+use crate::rules;
+
+/// The sources that may connect to one port, besides this host itself.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PortRule {
+    /// The name under which refusals are counted.
+    pub label: String,
+    /// The admitted networks.
+    pub sources: Arc<[IpNet]>,
+}
+
+/// The rules of the filtered ports.
+pub type PortRules = BTreeMap<SocketAddr, PortRule>;
+
+/// A packet filter. It leaves the kernel alone until it has a rule. All methods block.
+#[derive(Default)]
+pub struct Firewall {
+    /// The socket that owns the table, and the table's name.
+    table: Option<(NetfilterSocket, String)>,
+    rules: PortRules,
+    /// The refusals that former tables counted, by label.
+    counted: BTreeMap<String, u64>,
+}
+
+impl Firewall {
+    /// Replaces the rules, and resets the open connections that the new ones do not admit.
+    ///
+    /// # Errors
+    /// The kernel's error, as without `CAP_NET_ADMIN`. The next call tries again.
+    pub fn apply(&mut self, rules: &PortRules) -> io::Result<()> {
+        if *rules == self.rules {
+            return Ok(());
+        }
+        let mut counted = self.refusals()?;
+        let exists = self.table.is_some();
+        let (socket, name) = match self.table.take() {
+            Some(table) => table,
+            // Several processes may filter on one host, and those in containers may have equal process ids.
+            None => (
+                NetfilterSocket::open()?,
+                format!("quorate-{:08x}", rand::random::<u32>()),
+            ),
+        };
+        let committed = socket.commit(rules::replacement(&name, exists, rules));
+        self.table = (exists || committed.is_ok()).then_some((socket, name));
+        committed?;
+        counted.retain(|label, _| rules.values().any(|rule| rule.label == *label));
+        self.counted = counted;
+        let former = std::mem::replace(&mut self.rules, rules.clone());
+        // The rules see only handshakes, so that other packets cost next to nothing.
+        let is_new = |at: &SocketAddr| former.get(at) != rules.get(at);
+        if rules.keys().any(is_new) {
+            cut_refused(rules)?;
+        }
+        Ok(())
+    }
+
+    /// The number of refused connections, by label. A label is forgotten with its last rule.
+    ///
+    /// # Errors
+    /// The kernel's error.
+    pub fn refusals(&self) -> io::Result<BTreeMap<String, u64>> {
+        let mut all = self.counted.clone();
+        if let Some((socket, name)) = self.table.as_ref().filter(|_| !self.rules.is_empty()) {
+            let listed = socket.dump(rules::listing(name))?;
+            let counts = listed.iter().filter_map(rules::packet_count);
+            for (rule, count) in self.rules.values().zip(counts) {
+                *all.entry(rule.label.clone()).or_default() += count;
+            }
+        }
+        Ok(all)
+    }
+}
+
+fn cut_refused(rules: &PortRules) -> io::Result<()> {
+    for connection in all_connections()? {
+        let (local, peer) = (connection.local(), connection.peer().ip());
+        let is_own = peer.is_loopback() || peer == local.ip();
+        let rule = rules.get(&local).filter(|_| !is_own);
+        if rule.is_some_and(|rule| !rule.sources.iter().any(|it| it.contains(&peer))) {
+            cut(&connection)?;
+        }
+    }
+    Ok(())
+}

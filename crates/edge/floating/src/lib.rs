@@ -1,0 +1,23 @@
+//! Holds the floating addresses that the catalog gives to this node (`docs/design/network.md`).
+//!
+//! Owns the network device with those addresses, their announcements, and the tickles that wake a former holder's clients. Must not
+//! know who should hold an address, or what listens at it.
+//!
+//! Invariants
+//! - The device ends with the process, and an address on it ends with the node's lease. The kernel sees to both.
+//! - No address is taken while another machine answers at it.
+
+mod api_address;
+mod connections;
+mod device;
+mod driver;
+mod frames;
+mod links;
+mod probe;
+mod readiness;
+mod sockets;
+mod tenure;
+mod tickles;
+
+pub use driver::{AddressDriver, AddressDriverConfig};
+pub use probe::{check_host, find_occupied};

@@ -1,0 +1,145 @@
+//! `endpoints`: moves existing endpoints to floating addresses, or back.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use anyhow::{Context, bail};
+
+use quorate_control::{CatalogError, EndpointAddress, Exposure, Txn};
+use quorate_floating::find_occupied;
+use quorate_installation::host::load_config;
+use quorate_installation::network::{EXPOSING_SERVICES, read_status};
+use quorate_installation::reach::GatewayRegion;
+use quorate_network::{ApiAddress, EndpointMove, MovePlanner, RegionHosts};
+
+use crate::cli::{EndpointsCommand, MoveArgs};
+use crate::table::{print_table, say};
+
+const API: &str = "api";
+/// Controllers write the resources' records too, so a move may have to be planned again.
+const ATTEMPTS_MAX: usize = 10;
+
+/// Runs `quorate endpoints`.
+pub(crate) async fn endpoints(command: EndpointsCommand) -> anyhow::Result<()> {
+    let EndpointsCommand::Move(mut args) = command;
+    let layout = args.data.layout()?;
+    let region = GatewayRegion::follow(&layout, &layout.pick_region(args.region.clone())?)?;
+    let status = read_status(&region.remote).await?;
+    let taken = status.addresses.iter().filter(|it| it.rival.is_some());
+    let mut mover = Mover {
+        occupied: taken.map(|it| it.address).collect(),
+        ports: load_config(&layout, None)?.endpoint_ports,
+        region,
+    };
+    let moves_api = args.resources.extract_if(.., |it| it == API).count() > 0 || args.all;
+    let moves = mover.run(&args).await?;
+    let place = |at: EndpointAddress| {
+        at.host
+            .map_or(format!("GATEWAY:{}", at.port), |_| at.to_string())
+    };
+    let row = |it: &EndpointMove| [it.resource.clone(), place(it.from), place(it.to)];
+    if moves.is_empty() {
+        say("No endpoint can have a better address than it has.");
+    } else {
+        print_table(["RESOURCE", "FROM", "TO"], moves.iter().map(row).collect());
+    }
+    if let Some(api) = status
+        .api
+        .filter(|it| moves_api && mover.occupied.contains(it))
+    {
+        say(&format!(
+            "The API leaves {api}. `quorate env` has its new address."
+        ));
+        if !args.dry_run {
+            let txn = Txn::new().discard::<ApiAddress>(ApiAddress::ID);
+            mover.region.remote.catalog().commit(txn).await?;
+        }
+    }
+    if args.dry_run {
+        say("Nothing was changed.");
+    }
+    Ok(())
+}
+
+struct Mover {
+    region: GatewayRegion,
+    /// The addresses at which other machines answer.
+    occupied: BTreeSet<IpAddr>,
+    ports: (u16, u16),
+}
+
+impl Mover {
+    /// Moves all chosen resources in one transaction.
+    async fn run(&mut self, args: &MoveArgs) -> anyhow::Result<Vec<EndpointMove>> {
+        let catalog = self.region.remote.catalog();
+        let mut free = BTreeSet::new();
+        for _ in 0..ATTEMPTS_MAX {
+            let moves = self.plan(args, &mut free).await?;
+            if args.dry_run || moves.is_empty() {
+                return Ok(moves);
+            }
+            let Some(txn) = EndpointMove::transaction(&moves, catalog.view(), EXPOSING_SERVICES)?
+            else {
+                continue;
+            };
+            match catalog.commit(txn).await {
+                Ok(_) => return Ok(moves),
+                Err(CatalogError::Conflict { .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        bail!("the resources keep changing, so none was moved. Try again, or name fewer")
+    }
+
+    /// Plans until all new addresses are known to be free. `free` has those that were probed.
+    async fn plan(
+        &mut self,
+        args: &MoveArgs,
+        free: &mut BTreeSet<IpAddr>,
+    ) -> anyhow::Result<Vec<EndpointMove>> {
+        let catalog = self.region.remote.catalog();
+        loop {
+            let view = catalog.current_view().await?;
+            let mut planner =
+                MovePlanner::read(view, self.occupied.clone(), self.ports.0..=self.ports.1)?;
+            let spare = planner.spare();
+            let mut moves = Vec::new();
+            for exposure in choose(EXPOSING_SERVICES.exposures(view)?, args)? {
+                moves.extend(planner.plan(&exposure)?);
+            }
+            let hosts = moves.iter().filter_map(|it| it.to.host);
+            let unknown =
+                Vec::from_iter(hosts.filter(|it| spare.contains(it) && !free.contains(it)));
+            if unknown.is_empty() {
+                return Ok(moves);
+            }
+            let found =
+                find_occupied(&RegionHosts::read(view)?, &self.region.caller, &unknown).await;
+            let found = found.context("no node can check whether the new addresses are free")?;
+            free.extend(unknown.into_iter().filter(|it| !found.contains(it)));
+            self.occupied.extend(found);
+        }
+    }
+}
+
+/// The resources that the command names.
+fn choose(mut all: Vec<Exposure>, args: &MoveArgs) -> anyhow::Result<Vec<Exposure>> {
+    let mut chosen = BTreeSet::new();
+    for name in &args.resources {
+        let name = name.to_lowercase();
+        let is_named =
+            |it: &&String| **it == name || it.split_once('/').is_some_and(|it| it.1 == name);
+        match Vec::from_iter(all.iter().map(|it| &it.resource).filter(is_named).cloned()) {
+            found if found.len() == 1 => chosen.extend(found),
+            found if found.is_empty() => {
+                bail!("no instance, cluster, proxy or cache is named {name}")
+            }
+            found => bail!(
+                "{name} stands for several resources: name one of {}",
+                found.join(", ")
+            ),
+        }
+    }
+    all.retain(|it| args.all || chosen.contains(&it.resource));
+    Ok(all)
+}

@@ -1,0 +1,159 @@
+//! The sources that each endpoint and each engine's port admits. Relays and firewalls all read this one table.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use ipnet::IpNet;
+
+use quorate_control::{CatalogError, EndpointAddress, Exposure, Mirror, View, key_of};
+
+use crate::groups::SecurityGroup;
+use crate::hosts::RegionHosts;
+use crate::services::ExposingServices;
+
+/// The sources that one port admits.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Restriction {
+    /// The resource for which refusals are counted.
+    pub resource: String,
+    /// The admitted networks, with the region's own hosts.
+    pub sources: Arc<[IpNet]>,
+}
+
+impl Restriction {
+    fn new(resource: &str, sources: Vec<IpNet>) -> Restriction {
+        Restriction {
+            resource: resource.to_owned(),
+            sources: IpNet::aggregate(&sources).into(),
+        }
+    }
+
+    /// Whether `peer` may connect to the address `local`. The host itself always may.
+    #[must_use]
+    pub fn admits(&self, peer: IpAddr, local: IpAddr) -> bool {
+        let peer = peer.to_canonical();
+        peer.is_loopback()
+            || peer == local.to_canonical()
+            || self.sources.iter().any(|source| source.contains(&peer))
+    }
+}
+
+/// The restrictions of a region. A port that is not listed admits everybody.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Admission {
+    /// The restricted endpoints.
+    pub endpoints: BTreeMap<EndpointAddress, Restriction>,
+    /// The engines' ports. An open one is listed with `None`.
+    servers: BTreeMap<SocketAddr, Option<Restriction>>,
+    /// The restriction of an engine that the catalog does not list; none if no resource can be restricted.
+    unlisted: Option<Restriction>,
+}
+
+impl Admission {
+    /// The catalog keys that the restrictions depend on.
+    #[must_use]
+    pub fn keys(services: ExposingServices) -> Vec<String> {
+        let own = vec![key_of::<SecurityGroup>("")];
+        [own, RegionHosts::keys(), services.keys()].concat()
+    }
+
+    /// Reads the restrictions. That costs next to nothing in a region without security groups.
+    ///
+    /// # Errors
+    /// The catalog cannot be read.
+    pub fn read(view: &View, services: ExposingServices) -> Result<Admission, CatalogError> {
+        let hosts = RegionHosts::read(view)?;
+        if !hosts.closes_by_default() && view.table::<SecurityGroup>()?.is_empty() {
+            return Ok(Admission::default());
+        }
+        // Read the groups after the resources, so that one that was defined before a resource named it is found.
+        let exposures = services.exposures(view)?;
+        Ok(decide_admission(&exposures, &*view.table()?, &hosts))
+    }
+
+    /// The restrictions of the engines' ports at one IP address. `recent` are ports that the catalog may not list: until it does,
+    /// they admit only the region's hosts.
+    #[must_use]
+    pub fn servers_at(
+        &self,
+        address: IpAddr,
+        recent: impl IntoIterator<Item = SocketAddr>,
+    ) -> BTreeMap<SocketAddr, Restriction> {
+        let listed = self.servers.keys().copied().filter(|at| at.ip() == address);
+        let restricted = |at| {
+            let restriction = self.servers.get(&at).unwrap_or(&self.unlisted);
+            Some((at, restriction.clone()?))
+        };
+        listed.chain(recent).filter_map(restricted).collect()
+    }
+}
+
+/// The defined groups that bind a resource: those that it names, or else its fallback's.
+pub(crate) fn binding_groups<'a>(
+    exposure: &'a Exposure,
+    groups: &Mirror<SecurityGroup>,
+) -> Vec<&'a String> {
+    let defined =
+        |ids: &'a [String]| Vec::from_iter(ids.iter().filter(|id| groups.get(id).is_some()));
+    match defined(&exposure.groups) {
+        own if own.is_empty() => defined(&exposure.fallback_groups),
+        own => own,
+    }
+}
+
+fn decide_admission(
+    exposures: &[Exposure],
+    groups: &Mirror<SecurityGroup>,
+    hosts: &RegionHosts,
+) -> Admission {
+    let own = Vec::from_iter(hosts.own_addresses().into_iter().map(IpNet::from));
+    let mut admission = Admission {
+        unlisted: Some(Restriction::new("unlisted", own.clone())),
+        ..Admission::default()
+    };
+    let closes_by_default = hosts.closes_by_default();
+    // Many resources name the same groups, and a group may have a thousand sources.
+    let mut known: BTreeMap<BTreeSet<&String>, Arc<[IpNet]>> = BTreeMap::new();
+    for exposure in exposures {
+        let binding = BTreeSet::from_iter(binding_groups(exposure, groups));
+        let restriction = (closes_by_default || !binding.is_empty()).then(|| {
+            let sources = known.entry(binding).or_insert_with_key(|binding| {
+                let defined = binding.iter().filter_map(|id| groups.get(id));
+                let sources = defined
+                    .flat_map(|it| &it.record.sources)
+                    .map(|it| it.network());
+                IpNet::aggregate(&sources.chain(own.iter().copied()).collect()).into()
+            });
+            Restriction {
+                resource: exposure.resource.clone(),
+                sources: sources.clone(),
+            }
+        });
+        if let Some(restriction) = &restriction {
+            let endpoints = exposure.endpoints.iter();
+            admission
+                .endpoints
+                .extend(endpoints.map(|it| (it.at, restriction.clone())));
+        }
+        for server in &exposure.servers {
+            let entry = admission.servers.entry(*server);
+            entry
+                .and_modify(|other| *other = widen(other.as_ref(), restriction.as_ref()))
+                .or_insert_with(|| restriction.clone());
+        }
+    }
+    admission
+}
+
+/// The restriction of a server that two resources share: it admits the clients of both.
+fn widen(one: Option<&Restriction>, other: Option<&Restriction>) -> Option<Restriction> {
+    let (one, other) = (one?, other?);
+    Some(Restriction::new(
+        "shared",
+        [&*one.sources, &*other.sources].concat(),
+    ))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,164 @@
+//! A region of three hosts in an in-memory catalog, with a service of plain resources.
+
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{NodeId, UnixMillis};
+use quorate_control::{
+    AddressChanges, Catalog, CatalogError, Endpoint, EndpointAddress, EndpointProtocol,
+    ExposedEndpoint, ExposingService, Exposure, NodeRecord, Record, Txn, View, key_of,
+    readdress_table,
+};
+
+use crate::{AddressRange, ApiAddress, ExposingServices, GroupChange, HostSettings};
+
+pub(crate) const SERVICES: ExposingServices = ExposingServices(&[&Resources]);
+
+pub(crate) fn node(zone: char) -> NodeId {
+    format!("us-east-1{zone}-1").parse().unwrap()
+}
+
+pub(crate) fn nodes(zones: &str) -> Vec<NodeId> {
+    zones.chars().map(node).collect()
+}
+
+/// An engine's address on the host of a zone.
+pub(crate) fn server(zone: char) -> SocketAddr {
+    SocketAddr::from(([10, 0, 0, zone as u8 - b'a' + 1], 20_000))
+}
+
+pub(crate) fn at(text: &str) -> EndpointAddress {
+    let port = text.parse::<u16>().map(EndpointAddress::from);
+    port.unwrap_or_else(|_| serde_json::from_value(text.into()).unwrap())
+}
+
+pub(crate) fn ranges(words: &str) -> Vec<AddressRange> {
+    words
+        .split_whitespace()
+        .map(|it| it.parse().unwrap())
+        .collect()
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Resource {
+    at: EndpointAddress,
+    pub(crate) groups: Vec<String>,
+    pub(crate) fallback_groups: Vec<String>,
+    pub(crate) servers: Vec<SocketAddr>,
+}
+
+impl Record for Resource {
+    const TABLE: &'static str = "test/resource";
+    const VERSION: u32 = 1;
+}
+
+struct Resources;
+
+impl ExposingService for Resources {
+    fn keys(&self) -> Vec<String> {
+        vec![key_of::<Resource>("")]
+    }
+
+    fn exposures(&self, view: &View) -> Result<Vec<Exposure>, CatalogError> {
+        let all = view.list::<Resource>()?.into_iter().map(|it| Exposure {
+            resource: it.id,
+            groups: it.record.groups,
+            fallback_groups: it.record.fallback_groups,
+            endpoints: vec![ExposedEndpoint::new(it.record.at, 5432, None)],
+            servers: it.record.servers,
+            ..Exposure::default()
+        });
+        Ok(all.collect())
+    }
+
+    fn readdress(
+        &self,
+        view: &View,
+        txn: Txn,
+        changes: &AddressChanges,
+    ) -> Result<Txn, CatalogError> {
+        readdress_table(view, txn, changes, |it: &mut Resource| vec![&mut it.at])
+    }
+}
+
+pub(crate) struct Region {
+    pub(crate) catalog: Catalog,
+}
+
+impl Region {
+    /// The hosts are 10.0.0.1 to 10.0.0.3. With a pool, the API is at 10.0.0.129.
+    pub(crate) async fn with_pool(pool: &str) -> Region {
+        let region = Region {
+            catalog: Catalog::in_memory(),
+        };
+        for zone in ['a', 'b', 'c'] {
+            region.settings(zone, pool, false).await;
+            let record = NodeRecord {
+                address: server(zone),
+                voter: true,
+                started_at: UnixMillis(0),
+                version: String::new(),
+                separates_replication: true,
+                refuses_encrypted: false,
+                volume_format: 0,
+                reads_sealed: true,
+            };
+            region.put(node(zone).as_str(), &record).await;
+        }
+        if !pool.is_empty() {
+            region
+                .put(ApiAddress::ID, &ApiAddress([10, 0, 0, 129].into()))
+                .await;
+        }
+        region
+    }
+
+    pub(crate) fn view(&self) -> &View {
+        self.catalog.view()
+    }
+
+    pub(crate) async fn put(&self, id: &str, record: &impl Record) {
+        self.catalog
+            .commit(Txn::new().put(id, record))
+            .await
+            .unwrap();
+    }
+
+    pub(crate) async fn settings(&self, zone: char, pool: &str, closes_by_default: bool) {
+        let settings = HostSettings {
+            pool: ranges(pool),
+            closes_by_default,
+            ..HostSettings::default()
+        };
+        self.put(node(zone).as_str(), &settings).await;
+    }
+
+    pub(crate) async fn endpoint(&self, id: &str, address: &str) {
+        let endpoint = Endpoint::without_targets(at(address), EndpointProtocol::Opaque);
+        self.put(id, &endpoint).await;
+    }
+
+    /// Writes a resource with one endpoint, and an engine in zone a.
+    pub(crate) async fn resource(
+        &self,
+        id: &str,
+        address: &str,
+        change: impl FnOnce(&mut Resource),
+    ) {
+        let mut resource = Resource {
+            at: at(address),
+            groups: Vec::new(),
+            fallback_groups: Vec::new(),
+            servers: vec![server('a')],
+        };
+        change(&mut resource);
+        self.put(id, &resource).await;
+        self.endpoint(id, address).await;
+    }
+
+    pub(crate) async fn allow(&self, group: &str, sources: &str) {
+        let change = GroupChange::Allow(ranges(sources));
+        change.commit(&self.catalog, group).await.unwrap();
+    }
+}
