@@ -7,6 +7,8 @@
 #
 #   Aurora:             --device /dev/fuse --cap-add SYS_ADMIN
 #   added engines:      --cap-add SYS_ADMIN
+#   floating addresses: --device /dev/net/tun --cap-add NET_ADMIN --cap-add NET_RAW, with --network host
+#   security groups:    --cap-add NET_ADMIN, for engines' own ports
 #   direct connections: --cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_PTRACE
 #
 # On a host with AppArmor, mounts also need --security-opt apparmor=unconfined.

@@ -26,7 +26,7 @@ CHECKS = $(UNDER_TEST) PYTHONPATH=tests scripts/in-memory $(CHECKS_PYTHON) -m ch
 
 .PHONY: help help-all up test check build quick lint integration share clean packed deb archive image wheel release try-release \
 	test-all costs unit released models previous install-test install build-tests smoke-python unit-smoke smoke always rotating \
-	applications installed roots prefixes debian-root machines containers kubernetes promtool kernel \
+	applications installed roots prefixes debian-root machines containers kubernetes balancers promtool kernel \
 	clippy tidy tidy-rust tidy-scripts tidy-models
 
 TARGETS = awk -F ':.*\#\# ' '/^\#\#@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z%-]+:.*\#\# / { printf "  make %-19s %s\n", $$1, $$2 }'
@@ -169,6 +169,9 @@ prefixes: roots #> Engines, extensions and a linter that only rotating tests run
 applications: #> Applications whose build would outlast a test's time limit
 	cargo build --quiet --locked --manifest-path examples/caches/Cargo.toml --target-dir $(TARGET)/examples
 	cargo build --quiet --locked --manifest-path tests/rust-sdk/Cargo.toml --target-dir $(TARGET)/rust-sdk
+
+balancers: #> The resolver and the load balancer of the manual's recipes
+	@scripts/install balancers
 
 installed: #> The README's `cargo install`
 	@scripts/installed $(abspath $(TARGET))/installed

@@ -35,6 +35,7 @@ RUN_ELSEWHERE = {
     ("docs/start/multi-host.md", "One command on each host"): "test_one_command_hosts.py",
     ("docs/start/multi-host.md", "Set it up"): "test_multi_host_page.py",
     ("docs/start/multi-host.md", "Replace, add, renew"): "test_multi_host_page.py",
+    ("docs/how-to/stable-endpoints.md", "Floating addresses"): "test_endpoint_moves.py",
     ("docs/start/kubernetes.md", "Set it up"): "test_kubernetes.py",
     ("docs/start/kubernetes.md", "Use it"): "test_kubernetes_cluster.py",
     ("docs/how-to/disasters.md", "Prepare"): "test_disaster_restore.py",

@@ -17,6 +17,7 @@ SERIES = {
     "catalog": ('quorate_catalog_up{region="r"}', "1x60"),
     "node": ('quorate_node_alive{region="r",node="us-east-1a-1"}', "1x60"),
     "other node": ('quorate_node_alive{region="r",node="us-east-1a-2"}', "1x60"),
+    "address": ('quorate_floating_address_held{region="r",address="10.0.9.1"}', "1x60"),
     "writes": (f"quorate_resource_takes_writes{{{DB}}}", "1x60"),
     "copies": (f"quorate_resource_copies{{{DB}}}", "2x60"),
     "ready": (f"quorate_resource_ready_copies{{{DB}}}", "2x60"),

@@ -20,6 +20,14 @@ groups:
           summary: A gateway finds no quorum of the catalog of {{ $labels.region }}.
           action: Bring back the first node of at least two zones. Check the network between them and the gateway.
 
+      - alert: QuorateAddressNotHeld
+        expr: max by (region, address) (quorate_floating_address_held) == 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: No host answers at the floating address {{ $labels.address }}, or another machine does too.
+          action: Read the warnings of `quorate status`, which name the endpoint and the cause.
+
       - alert: QuorateZoneDown
         expr: >-
           max by (region, zone) (label_replace(quorate_node_alive, "zone", "$1", "node", "(.*)-[0-9]+")) == 0

@@ -42,7 +42,7 @@ async function post(name, question, signal) {
 }
 
 /**
- * @param {"act" | "allowed" | "aws" | "backups" | "close" | "copies" | "logs" | "metric" | "open"} name
+ * @param {"act" | "allowed" | "aws" | "backups" | "close" | "copies" | "logs" | "metric" | "open" | "security-group"} name
  * @param {unknown} question
  * @returns {Promise<any>}
  */

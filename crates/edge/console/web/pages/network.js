@@ -71,7 +71,11 @@ export function groupsPanel(region) {
   const cells = (/** @type {Group} */ { id, sources, resources }) => [
     id,
     sources?.length
-      ? sources.map((range) => source(id, range))
+      ? h(
+          "div",
+          {},
+          sources.map((range) => source(id, range)),
+        )
       : hint(sources ? t("Only the region's hosts") : t("Not defined, and so without effect")),
     resources.join(", "),
     manages &&
