@@ -215,7 +215,7 @@ tidy-scripts: $(VENV)/ready $(CONSOLE)/node_modules/ready
 	$(VENV)/bin/ruff format --check --quiet
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy examples/*.py examples/testing packaging/python bench/backups bench/disasters.py bench/testing.py
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy tests/checks scripts/*.py crates/services/cloudformation/src/sam.py
-	MYPYPATH=tests $(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude harness bench/blue_green.py bench/global_database.py bench/insights.py bench/proxy.py bench/serverless.py bench/security.py bench/instructions.py
+	MYPYPATH=tests $(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude harness bench/blue_green.py bench/global_database.py bench/endpoints.py bench/insights.py bench/proxy.py bench/serverless.py bench/security.py bench/instructions.py
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude slow_disk bench/at_work
 	npm --prefix $(CONSOLE) run --silent check
 	$(VENV)/bin/shellcheck $$(grep -rlE '^(#!/bin/sh|# shellcheck shell=)' .ci scripts packaging bench/all tests/guest) scripts/timed

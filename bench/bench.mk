@@ -3,7 +3,7 @@
 BENCH_ARGS :=
 
 .PHONY: bench-all bench bench-multi-az bench-backups bench-disasters bench-dynamodb bench-elasticache bench-aurora \
-	bench-aurora-parts bench-serverless bench-proxy bench-blue-green bench-security bench-fleet bench-testing flame
+	bench-aurora-parts bench-serverless bench-proxy bench-endpoints bench-blue-green bench-security bench-fleet bench-testing flame
 
 bench-all: install roots prefixes $(VENV)/ready ## The figures of docs/reference/benchmarks.md, in one run (as root).
 	cargo build --profile dist --package quorate --bin quorate --example dynamodb_load
@@ -49,6 +49,10 @@ bench-serverless: install $(VENV)/ready ## The time to wake a paused cluster, an
 bench-proxy: install $(VENV)/ready ## RDS Proxy beside PgBouncer, which must be installed (BENCH_ARGS="--pgbouncer PROGRAM --only throughput").
 	cargo build --profile dist --package quorate
 	QUORATE_BIN=$(abspath $(TARGET))/dist/quorate PYTHONPATH=tests $(PYTHON) bench/proxy.py $(BENCH_ARGS)
+
+bench-endpoints: install balancers $(VENV)/ready ## Writes at one address while its host is lost, and the rate there (BENCH_ARGS="--only rates"; as root).
+	cargo build --profile dist --package quorate
+	QUORATE_BIN=$(abspath $(TARGET))/dist/quorate PYTHONPATH=tests $(PYTHON) bench/endpoints.py $(BENCH_ARGS)
 
 bench-blue-green: install roots prefixes $(VENV)/ready ## The pause of writes in a switchover of 5 GB (BENCH_ARGS="--engines postgres --mb 200").
 	cargo build --profile dist --package quorate

@@ -15,7 +15,7 @@ from harness.region import BINARY
 
 pytestmark = pytest.mark.rotates("details of security, beyond the main path")
 
-CALLS = ["watch", "aws", "act", "backups", "logs", "metric"]
+CALLS = ["watch", "aws", "act", "backups", "logs", "metric", "security-group"]
 KILL = {"on": "zone", "zone": "us-east-1a", "verb": "kill"}
 
 
@@ -67,6 +67,8 @@ def test_one_node_of_a_zone_is_paused_killed_and_started(region):
         ("act", {"on": "node", "node": "us-east-1a-9", "verb": "kill"}, "there is no node us-east-1a-9"),
         ("act", {"on": "drill", "kind": "--help", "fault": "kill-zone"}, "choose multi-az"),
         ("act", {"on": "link", "ends": ["us-east-1", "eu-west-1"], "cut": True, "delay_ms": 0}, "has no link"),
+        ("security-group", {"region": "us-east-1", "group": "<b>", "change": {"allow": []}}, "letters, digits"),
+        ("security-group", {"region": "us-east-1", "group": "sg", "change": {"allow": ["10.0/8"]}}, "not a valid"),
         ("act", b"[" * 100_000, "cannot be read"),
         ("aws", {"region": "us-east-1", "service": "dynamodb", "action": "a\nb", "parameters": {}}, "cannot be read"),
     ],

@@ -279,6 +279,26 @@ def test_a_table_and_a_cache_come_back_from_their_snapshots(page, region):
     delete(page, "carts")
 
 
+def test_a_security_group_is_defined_emptied_and_deleted(page, region):
+    def sources():
+        groups = region.json("security-group", "list")["regions"][0]["security_groups"]
+        return [group["sources"] for group in groups if group["id"] == "sg-web"]
+
+    go(page, "Administration", "Addresses")
+    expect(page.get_by_role("main")).to_contain_text("There are none.")
+    go(page, "Security groups")
+    page.get_by_label("Security group", exact=True).fill("sg-web")
+    page.get_by_label("Sources", exact=True).fill("10.0.1.7/24")
+    press(page, "Allow")
+    expect(page.get_by_role("row").filter(has_text="sg-web")).to_contain_text("10.0.1.0/24")
+    assert sources() == [["10.0.1.0/24"]]
+    task(page, "Revoke: sg-web 10.0.1.0/24", {})
+    expect(page.get_by_role("row").filter(has_text="sg-web")).to_contain_text("Only the region's hosts")
+    task(page, "Delete: sg-web", {})
+    expect(page.get_by_role("row").filter(has_text="sg-web")).to_have_count(0)
+    assert sources() == []
+
+
 def test_a_colleague_signs_in_with_a_read_only_key(page, browser, region):
     make_table(dynamodb(region), "shared")
     go(page, "Administration", "Nodes and zones")

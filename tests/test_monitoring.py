@@ -40,6 +40,7 @@ TROUBLES = [
     ({"up": "0x60"}, ["GatewayDown"]),
     ({"up": "1 _x60"}, ["GatewayDown"]),
     ({"catalog": "0x60"}, ["CatalogDown"]),
+    ({"address": "0x60"}, ["AddressNotHeld"]),
     ({"node": "0x60"}, ["NodeDown"]),
     ({"node": "0x60", "other node": "0x60"}, ["NodeDown", "ZoneDown"]),
     ({"writes": "0x60"}, ["ResourceTakesNoWrites"]),

@@ -73,12 +73,15 @@ class HostRegion(Gateway):
         os.sync()
         return self
 
-    def paste_invitations(self, log):
+    def paste_invitations(self, log, hosts=None):
+        """`hosts` has the host of each address that is not a host's own name."""
+
         def lines():
             found = re.findall(r"# on (\S+)\n(.*)\n", log.read_text())
             return len(found) == 2 and found
 
-        for address, line in until(lines, 60, "two invitations are printed"):
+        for named, line in until(lines, 60, "two invitations are printed"):
+            address = (hosts or {}).get(named, named)
             invitation, command = line.removeprefix(" echo ").split(" | ")
             # From a file, so that the host's process is the program and not a shell.
             (self.hosts.srv(address) / "invitation").write_text(invitation)
@@ -199,9 +202,9 @@ class HostRegion(Gateway):
 
 
 @contextlib.contextmanager
-def three_hosts():
+def three_hosts(*more):
     """Hosts with disks of their own and no region yet, seen from the clients' host."""
-    with contextlib.closing(Hosts([CLIENT, *HOSTS], DISK_BYTES)) as hosts, hosts.inside(CLIENT):
+    with contextlib.closing(Hosts([CLIENT, *HOSTS, *more], DISK_BYTES)) as hosts, hosts.inside(CLIENT):
         try:
             yield HostRegion(hosts)
         finally:

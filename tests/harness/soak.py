@@ -16,13 +16,14 @@ from . import soak_faults, soak_gray_faults, soak_runbooks
 from .aws import Rds
 from .host_region import HOSTS, WHOLE_S, three_hosts
 from .host_upgrade import MARIADB_SAYS, POSTGRES_SAYS, playing
+from .network import POOL, STRANGER, watch_holders, watch_stranger
 from .page import CLIENT
 from .region import BINARY
 from .soak_archive import Archive
 from .soak_certificate import ApiCertificate
 from .soak_copies import check_copies
 from .soak_faults import World, draw_fault
-from .soak_load import Load
+from .soak_load import SECURITY_GROUP, Load
 
 FAULTS = int(os.environ.get("QUORATE_SOAK_FAULTS", "8"))
 SEED = int(os.environ.get("QUORATE_SOAK_SEED", "1"))
@@ -45,7 +46,7 @@ BY_NAME = {kind.__name__: kind for kind in (*ALONE, *MIXED, *soak_runbooks.RENEW
 def loaded_region(program=BINARY, has_object_lock=False):
     """The `World` of a region that is well and has all resources. A failure keeps its logs."""
     print(f"seed {SEED}", flush=True)
-    with three_hosts() as region:
+    with three_hosts(STRANGER) as region, contextlib.ExitStack() as watches:
         try:
             hosts = region.hosts
             hosts.programs = dict.fromkeys(hosts.addresses, program)
@@ -53,7 +54,14 @@ def loaded_region(program=BINARY, has_object_lock=False):
                 soak_runbooks.write_root_key(hosts.srv(host))
             archive = Archive(hosts, has_object_lock)
             certificate = ApiCertificate(region.folder / "tls")
-            load = Load(region.create(soak_runbooks.ROOT_KEY_SETTING, archive.settings, certificate))
+            # The last release has neither floating addresses nor security groups.
+            is_current = program == BINARY
+            pool = f'floating_addresses = ["{POOL}"]\nrequire_security_groups = true\n' if is_current else ""
+            load = Load(region.create(pool + soak_runbooks.ROOT_KEY_SETTING, archive.settings, certificate))
+            if is_current:
+                region.quorate("security-group", "allow", SECURITY_GROUP, CLIENT)
+                watches.enter_context(watch_holders(hosts, POOL, pause=0.1))
+                watches.enter_context(watch_stranger(hosts, lambda: load.ports, pause=1))
             load.make()
             world = World(region, load, random.Random(SEED), newer_versions(region.folder), archive)
             world.wait_well()

@@ -15,6 +15,7 @@ from .fleet import longest_silence
 from .items import Writers, dynamodb, ids, make_table
 from .ledger import Ledger
 from .mysql import MysqlClusters, MysqlDatabase
+from .network import ports_of
 from .poll import Late, until
 from .proxies import Proxy
 from .restores import restore
@@ -27,6 +28,8 @@ _REPLICA_S = 180
 _WRITES_S = 60
 TABLE, GROUP, SLOTS, DURABLE, PAGES = "items", "carts", "slots", "orders", "pages"
 _SHARDS = 3
+# Some resources name it. The others are closed by default, and their clients' host passes as a gateway's.
+SECURITY_GROUP = "sg-soak"
 
 
 class Load:
@@ -40,15 +43,17 @@ class Load:
         self.databases, self.running, self.ended = {}, {}, {}
         self.proxies = []
         self.blue_green = None
+        # Every port of every resource, when all was last well.
+        self.ports = set()
         self._numbers = itertools.count(1)
 
     def make(self):
         refused = (botocore.exceptions.ClientError,)
         until(lambda: self.rds.ask_create("pair", MultiAZ=True), MADE_S, "nodes take instances", quiet=refused)
         self.rds.ask_create("lone")
-        self.rds.ask_create("twin", Engine="mariadb", MultiAZ=True)
+        self.rds.ask_create("twin", Engine="mariadb", MultiAZ=True, VpcSecurityGroupIds=[SECURITY_GROUP])
         # With two replicas, one still confirms writes while a host is lost.
-        self.caches.create_group(GROUP, replicas=2, wait=False)
+        self.caches.create_group(GROUP, replicas=2, wait=False, SecurityGroupIds=[SECURITY_GROUP])
         self.caches.create_group(SLOTS, NumNodeGroups=_SHARDS, ReplicasPerNodeGroup=2, replicas=2, wait=False)
         one_shard = {"NumNodeGroups": 1, "ReplicasPerNodeGroup": 2, "ClusterMode": "enabled"}
         self.caches.create_group(DURABLE, Durability="sync", wait=False, **one_shard)
@@ -193,6 +198,9 @@ class Load:
         found += [_told(row) for row in status["resources"] if not _plays_its_part(row)]
         found += [f"cluster {row['id']}: {row['status']}" for row in status["clusters"] if row["status"] != "available"]
         found += self._stale_partitions(status)
+        if "network" in status:
+            self.ports = ports_of(status)
+            found += [f"nobody holds {it['address']}" for it in status["network"]["addresses"] if not it["holder"]]
         if self.blue_green:
             found += self.blue_green.missing() + self._broken_global()
         if not found and self.caches.group(DURABLE)["EffectiveDurability"] != "sync":

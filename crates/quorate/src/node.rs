@@ -63,8 +63,6 @@ pub(crate) async fn run(
     let replica = own.open_replica(&folder, &config).await?;
     let catalog = own.catalog(replica.as_ref(), &mut router);
     let lease = Lease::new(config.lease());
-    let generation = own.identity.generation.to_be_bytes().to_vec();
-    lease.observe(GENERATION_KEY, Some(generation));
     let buckets = config.bucket_server(&own.identity.map.region)?;
     let opened = opened.map(|it| own.bind_archive(it.with_buckets_at(buckets), catalog.view()));
     let archive = opened.as_ref().ok().cloned();
@@ -291,6 +289,8 @@ fn keep_session(
     is_alone: &CancellationToken,
 ) -> impl Future<Output = ()> + use<> {
     let (own, lease, view) = (parts.own, parts.lease.clone(), parts.catalog.view().clone());
+    let generation = own.identity.generation.to_be_bytes().to_vec();
+    lease.observe(GENERATION_KEY, Some(generation));
     let (id, voters, caller) = (own.info.id.clone(), own.voters.clone(), own.caller.clone());
     after(is_alone, async move {
         lease.keep(id, voters, caller, view).await

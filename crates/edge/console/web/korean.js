@@ -58,6 +58,8 @@ export const KOREAN = {
   "Change node type": "노드 유형 변경",
   "Change the pool": "연결 풀 변경",
   "Changed parameters wait for a reboot.": "변경된 파라미터가 재부팅을 기다립니다.",
+  "Changes do not reach these nodes until they are back: {names}":
+    "다음 노드에는 복귀할 때까지 변경 사항이 적용되지 않습니다: {names}",
   "Clients need an access key. Create one under Administration.":
     "클라이언트에는 액세스 키가 필요합니다. 관리 메뉴에서 만드세요.",
   "Client connections per gateway": "게이트웨이당 클라이언트 수",

@@ -6,11 +6,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ipnet::IpNet;
+use netlink_packet_netfilter::NetfilterProtoFamily;
+use netlink_packet_netfilter::nftables::TableFlags;
 
 use quorate_steering::{all_connections, cut};
 
-use crate::netlink::NetfilterSocket;
 use crate::rules;
+use crate::table::Table;
 
 /// The sources that may connect to one port, besides this host itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,8 +29,7 @@ pub type PortRules = BTreeMap<SocketAddr, PortRule>;
 /// A packet filter. It leaves the kernel alone until it has a rule. All methods block.
 #[derive(Default)]
 pub struct Firewall {
-    /// The socket that owns the table, and the table's name.
-    table: Option<(NetfilterSocket, String)>,
+    table: Option<Table>,
     rules: PortRules,
     /// The refusals that former tables counted, by label.
     counted: BTreeMap<String, u64>,
@@ -44,18 +45,15 @@ impl Firewall {
             return Ok(());
         }
         let mut counted = self.refusals()?;
-        let exists = self.table.is_some();
-        let (socket, name) = match self.table.take() {
+        let table = match &mut self.table {
             Some(table) => table,
             // Several processes may filter on one host, and those in containers may have equal process ids.
-            None => (
-                NetfilterSocket::open()?,
+            none => none.insert(Table::open(
+                NetfilterProtoFamily::Inet,
                 format!("quorate-{:08x}", rand::random::<u32>()),
-            ),
+            )?),
         };
-        let committed = socket.commit(rules::replacement(&name, exists, rules));
-        self.table = (exists || committed.is_ok()).then_some((socket, name));
-        committed?;
+        table.replace(TableFlags::Owner, rules::content(&table.name, rules))?;
         counted.retain(|label, _| rules.values().any(|rule| rule.label == *label));
         self.counted = counted;
         let former = std::mem::replace(&mut self.rules, rules.clone());
@@ -73,8 +71,8 @@ impl Firewall {
     /// The kernel's error.
     pub fn refusals(&self) -> io::Result<BTreeMap<String, u64>> {
         let mut all = self.counted.clone();
-        if let Some((socket, name)) = self.table.as_ref().filter(|_| !self.rules.is_empty()) {
-            let listed = socket.dump(rules::listing(name))?;
+        if let Some(table) = self.table.as_ref().filter(|_| !self.rules.is_empty()) {
+            let listed = table.rules()?;
             let counts = listed.iter().filter_map(rules::packet_count);
             for (rule, count) in self.rules.values().zip(counts) {
                 *all.entry(rule.label.clone()).or_default() += count;

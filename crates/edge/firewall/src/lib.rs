@@ -1,14 +1,17 @@
-//! The kernel's filter that admits only given sources to given ports.
+//! The kernel's rules for new TCP connections: a filter of their sources, and copies of them for other hosts.
 //!
-//! Owns one nftables table. Must not know what listens at a port, or why a source is admitted.
+//! Owns this process's nftables tables. Must not know what listens at a port, or why a source is admitted.
 //!
 //! Invariants
-//! - The table belongs to this process's netlink socket. `nft flush ruleset` leaves it alone, and it ends with the process.
-//! - A change replaces the table in one transaction, so no packet sees half of it.
-//! - The filter only refuses. The host's own firewall still decides on all that it lets pass.
+//! - The filter's table belongs to a netlink socket of this process. `nft flush ruleset` leaves it alone, and it ends with the process.
+//! - A change replaces a table in one transaction, so no packet sees half of it.
+//! - The rules accept nothing for good. The host's own firewall still decides on all that they let pass.
 
+mod expressions;
 mod firewall;
-mod netlink;
+mod mirror;
 mod rules;
+mod table;
 
 pub use firewall::{Firewall, PortRule, PortRules};
+pub use mirror::{MIRRORED_TYPE, MirroredLink, SynMirror};

@@ -1,9 +1,9 @@
 //! The record of the connections that other hosts have at floating addresses. Pure.
 //!
-//! A holder reports each new connection as its SYN arrives, and lists all of them from time to time. Only such a list removes any.
+//! A holder's kernel copies each SYN to the other hosts, and the holder lists all connections from time to time. Only such a list removes any.
 //! So the record outlasts a silent holder, for as long as that takes.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
@@ -13,20 +13,18 @@ use tokio::time::Instant;
 /// How long a connection is kept although the holder's lists lack it. It may have been too new for them.
 const KEPT: Duration = Duration::from_secs(5);
 /// The most connections that are kept for one address: twenty times what an endpoint admits.
-pub(crate) const FLOWS_MAX: usize = 200_000;
+const FLOWS_MAX: usize = 200_000;
 
 /// A connection to some address: the server's port, and the client.
 pub(crate) type Flow = (u16, SocketAddr);
 
-/// One host's report on the connections to an address.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ConnectionReport {
-    /// A number for the sender's tenure of the address, if the report lists all of that tenure's connections.
-    pub(crate) tenure: Option<u64>,
+/// A holder's list of all connections to an address.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ConnectionList {
+    /// A number for the sender's tenure of the address.
+    pub(crate) tenure: u64,
     pub(crate) flows: Vec<Flow>,
 }
-
-pub(crate) type ConnectionReports = BTreeMap<IpAddr, ConnectionReport>;
 
 #[derive(Default)]
 struct AddressFlows {
@@ -38,29 +36,32 @@ struct AddressFlows {
 pub(crate) struct ConnectionTable(HashMap<IpAddr, AddressFlows>);
 
 impl ConnectionTable {
-    /// Records a report. The first list of a tenure returns the connections from before it, which its sender must tickle.
-    pub(crate) fn note(
+    /// Records a new connection.
+    pub(crate) fn add(&mut self, address: IpAddr, flow: Flow, now: Instant) {
+        let known = &mut self.0.entry(address).or_default().reported_at;
+        if known.len() < FLOWS_MAX || known.contains_key(&flow) {
+            known.insert(flow, now);
+        }
+    }
+
+    /// Records a list. The first of a tenure returns the connections from before it, which its sender must tickle.
+    pub(crate) fn replace(
         &mut self,
         address: IpAddr,
-        report: ConnectionReport,
+        list: ConnectionList,
         now: Instant,
     ) -> Vec<Flow> {
         let known = self.0.entry(address).or_default();
         let mut orphans = Vec::new();
-        if report.tenure.is_some() && report.tenure != known.tenure {
-            known.tenure = report.tenure;
+        if known.tenure.replace(list.tenure) != Some(list.tenure) {
             orphans.extend(known.reported_at.keys());
             // They are kept a little longer, in case the new holder is lost at once too.
             known.reported_at.values_mut().for_each(|at| *at = now);
         }
-        for flow in report.flows {
-            if known.reported_at.len() < FLOWS_MAX || known.reported_at.contains_key(&flow) {
-                known.reported_at.insert(flow, now);
-            }
-        }
-        if report.tenure.is_some() {
-            known.reported_at.retain(|_, at| now < *at + KEPT);
-        }
+        known.reported_at.retain(|_, at| now < *at + KEPT);
+        list.flows
+            .into_iter()
+            .for_each(|flow| self.add(address, flow, now));
         orphans
     }
 
@@ -85,23 +86,21 @@ mod tests {
         let address = IpAddr::from([10, 0, 0, 130]);
         let flow = |port| (5432, SocketAddr::from(([10, 0, 0, 9], port)));
         let (mut table, start) = (ConnectionTable::default(), Instant::now());
-        let mut note = |seconds, tenure, ports: &[u16]| {
-            let flows = ports.iter().copied().map(flow).collect();
-            let at = start + Duration::from_secs(seconds);
-            let mut orphans = table.note(address, ConnectionReport { tenure, flows }, at);
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let list = |table: &mut ConnectionTable, seconds, tenure, port| {
+            let flows = vec![flow(port)];
+            let mut orphans = table.replace(address, ConnectionList { tenure, flows }, at(seconds));
             orphans.sort();
             orphans
         };
-        assert_eq!(note(0, Some(1), &[1, 2]), []);
-        assert_eq!(note(9, None, &[3]), []);
-        assert_eq!(
-            note(10, Some(1), &[1]),
-            [],
-            "2 has ended, and 3 may be too new for the list"
-        );
-        assert_eq!(note(1_000, None, &[4]), []);
-        assert_eq!(note(1_001, Some(2), &[]), [1, 3, 4].map(flow));
-        assert_eq!(note(1_010, Some(2), &[5]), []);
+        assert_eq!(list(&mut table, 0, 1, 1), []);
+        table.add(address, flow(2), at(1));
+        table.add(address, flow(3), at(9));
+        assert_eq!(list(&mut table, 10, 1, 1), []);
+        table.add(address, flow(4), at(11));
+        // 2 has ended, and 3 may have been too new for the last list.
+        assert_eq!(list(&mut table, 1_000, 2, 5), [1, 3, 4].map(flow));
+        assert_eq!(list(&mut table, 1_010, 2, 5), []);
         assert_eq!(table.take(address), [flow(5)]);
     }
 }

@@ -14,7 +14,9 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_base::NodeId;
 use quorate_control::{Catalog, CatalogError, Endpoint, Lease, key_of};
-use quorate_network::{ADDRESSES_WARNING, AddressReport, ApiAddress, FloatingAddress, RegionHosts};
+use quorate_network::{
+    ADDRESSES_WARNING, AddressRange, AddressReport, ApiAddress, FloatingAddress,
+};
 use quorate_region::transport::{Caller, Router};
 use quorate_steering::listening_addresses;
 
@@ -22,9 +24,10 @@ use self::holdings::Holdings;
 use crate::api_address::choose_api_address;
 use crate::device::Device;
 use crate::links::Links;
+use crate::peers;
 use crate::probe::{self, NO_LINK, lacks_device, lacks_sockets};
 use crate::readiness::{Ports, Readiness};
-use crate::sockets::{FrameSockets, Traffic};
+use crate::sockets::{FrameSocket, NeighbourSockets};
 use crate::tickles::Tickler;
 
 /// The interval at which links and listeners are read. It also bounds how long a pinned address goes without being prolonged.
@@ -39,6 +42,8 @@ pub struct AddressDriverConfig {
     pub node: NodeId,
     /// The configured floating addresses. The node holds no others, whatever the catalog says.
     pub pool: BTreeSet<IpAddr>,
+    /// The ranges that make up `pool`.
+    pub ranges: Vec<AddressRange>,
     /// The port of the API on this host.
     pub api_port: u16,
     /// The region's catalog.
@@ -59,17 +64,11 @@ pub struct AddressDriver {
     tickler: Tickler,
 }
 
-impl Drop for AddressDriver {
-    fn drop(&mut self) {
-        self.tickler.stop();
-    }
-}
-
 impl AddressDriver {
     /// Creates the driver, and registers its calls.
     pub fn new(config: AddressDriverConfig, router: &mut Router) -> AddressDriver {
         let tickler = Tickler::default();
-        tickler.route(router);
+        peers::route(tickler.clone(), config.ranges.clone(), router);
         probe::route(router);
         AddressDriver { config, tickler }
     }
@@ -80,7 +79,7 @@ impl AddressDriver {
         loop {
             // Whatever fails, the device goes with all its addresses, and other nodes take them.
             let Err(why) = self.hold_addresses().await;
-            self.tickler.stop();
+            self.tickler.end_all();
             lease.observe(AddressReport::KEY, None);
             lease.warn(
                 ADDRESSES_WARNING,
@@ -93,17 +92,12 @@ impl AddressDriver {
     async fn hold_addresses(&self) -> Result<!, String> {
         let config = &self.config;
         let device = Device::create().map_err(|error| lacks_device(&error))?;
-        let open = |traffic| {
-            FrameSockets::open(traffic, config.pool.iter()).map_err(|error| lacks_sockets(&error))
-        };
-        let neighbours = open(Traffic::Neighbours)?;
+        let neighbours =
+            NeighbourSockets::open(config.pool.iter()).map_err(|error| lacks_sockets(&error))?;
+        let mirrored = FrameSocket::for_mirrored().map_err(|error| lacks_sockets(&error))?;
         let mut tasks = JoinSet::new();
-        tasks.spawn(
-            self.tickler
-                .clone()
-                .report_handshakes(open(Traffic::Handshakes)?),
-        );
-        tasks.spawn(self.tickler.clone().report_lists());
+        tasks.spawn(self.tickler.clone().note_handshakes(mirrored));
+        tasks.spawn(peers::inform_peers(config.clone(), self.tickler.clone()));
         tasks.spawn(choose_api_address(config.catalog.clone()));
         let mut state = DriverState {
             config,
@@ -132,18 +126,21 @@ struct DriverState<'a> {
 }
 
 impl DriverState<'_> {
-    async fn follow(&mut self, neighbours: &FrameSockets) -> io::Result<!> {
+    async fn follow(&mut self, neighbours: &NeighbourSockets) -> io::Result<!> {
         let config = self.config;
         let view = config.catalog.view();
-        let keys = vec![key_of::<Endpoint>(""), key_of::<ApiAddress>("")];
-        let mut uses = view.watch(&[keys, RegionHosts::keys()].concat());
+        let mut uses = view.watch(&[key_of::<Endpoint>(""), key_of::<ApiAddress>("")]);
         uses.mark_changed();
         let mut records = view.watch(&[key_of::<FloatingAddress>("")]);
         let mut lease = config.lease.watch();
         let mut survey_at = Instant::now();
         loop {
             if Instant::now() >= survey_at {
-                survey_at = self.survey()?;
+                // A host that has run out of file descriptors must keep its pinned addresses.
+                survey_at = self.survey().unwrap_or_else(|error| {
+                    tracing::debug!(%error, "the host's links and listeners count as unchanged");
+                    Instant::now() + SURVEY_EVERY
+                });
             }
             // Read the lease before the records. It is valid only for a view that has reached its revision.
             let until = *lease.borrow_and_update();
@@ -192,16 +189,11 @@ impl DriverState<'_> {
             self.used.entry(api.record.0).or_default().api = Some(config.api_port);
         }
         self.used.retain(|address, _| config.pool.contains(address));
-        let hosts = RegionHosts::read(view)?;
-        let peers = hosts
-            .floating_nodes()
-            .filter(|(node, _)| **node != config.node);
-        let peers = peers.map(|(node, at)| (node.clone(), at)).collect();
         let ports = self
             .used
             .iter()
             .map(|(address, ports)| (*address, ports.all()));
-        self.tickler.follow(ports.collect(), peers, &config.caller);
+        self.tickler.set_ports(ports.collect());
         Ok(())
     }
 

@@ -5,9 +5,12 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use etherparse::icmpv6::NeighborAdvertisementHeader;
 use etherparse::{
-    ArpEthIpv4Packet, ArpOperation, Icmpv6Slice, Icmpv6Type, LinkSlice, NetSlice, PacketBuilder,
-    SlicedPacket, TransportSlice,
+    ArpEthIpv4Packet, ArpOperation, Ethernet2Header, Icmpv6Slice, Icmpv6Type, NetSlice,
+    PacketBuilder, SlicedPacket, TransportSlice,
 };
+use serde::{Deserialize, Serialize};
+
+use quorate_firewall::MIRRORED_TYPE;
 
 const BROADCAST: Mac = Mac([0xff; 6]);
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
@@ -20,7 +23,7 @@ const TICKLE_WINDOW: u16 = 1_024;
 const FITS: &str = "a small packet fits into a vector";
 
 /// An Ethernet address.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Mac(pub(crate) [u8; 6]);
 
 impl fmt::Display for Mac {
@@ -43,7 +46,7 @@ pub(crate) enum Frame {
     Question { from: Neighbour, target: IpAddr },
     /// A neighbour answers or announces that it has its address.
     Claim(Neighbour),
-    /// A client opens a TCP connection.
+    /// A client opens a TCP connection to another host.
     Syn {
         server: SocketAddr,
         client: SocketAddr,
@@ -52,38 +55,45 @@ pub(crate) enum Frame {
 
 /// Parses an Ethernet frame. None if it is malformed, or none of ours.
 pub(crate) fn parse(bytes: &[u8]) -> Option<Frame> {
-    let packet = SlicedPacket::from_ethernet(bytes).ok()?;
-    let LinkSlice::Ethernet2(ethernet) = packet.link? else {
-        return None;
-    };
+    let (ethernet, payload) = Ethernet2Header::from_slice(bytes).ok()?;
+    if ethernet.ether_type.0 == MIRRORED_TYPE {
+        return of_mirrored(SlicedPacket::from_ip(payload).ok()?);
+    }
+    let packet = SlicedPacket::from_ether_type(ethernet.ether_type, payload).ok()?;
+    match (packet.net?, packet.transport) {
+        (NetSlice::Arp(arp), _) => Some(of_arp(&arp.to_packet().try_into().ok()?)),
+        (NetSlice::Ipv6(ip), Some(TransportSlice::Icmpv6(message)))
+            if ip.header().hop_limit() == ON_LINK =>
+        {
+            let from = Neighbour {
+                mac: Mac(ethernet.source),
+                address: ip.header().source_addr().into(),
+            };
+            of_discovery(from, &message)
+        }
+        _ => None,
+    }
+}
+
+fn of_mirrored(packet: SlicedPacket<'_>) -> Option<Frame> {
     let (source, destination): (IpAddr, IpAddr) = match packet.net? {
-        NetSlice::Arp(arp) => return Some(of_arp(&arp.to_packet().try_into().ok()?)),
         NetSlice::Ipv4(ip) => (
             ip.header().source_addr().into(),
             ip.header().destination_addr().into(),
         ),
-        NetSlice::Ipv6(ip) => {
-            let header = ip.header();
-            if let Some(TransportSlice::Icmpv6(message)) = &packet.transport {
-                let from = Neighbour {
-                    mac: Mac(ethernet.source()),
-                    address: header.source_addr().into(),
-                };
-                return of_discovery(from, message).filter(|_| header.hop_limit() == ON_LINK);
-            }
-            (
-                header.source_addr().into(),
-                header.destination_addr().into(),
-            )
-        }
+        NetSlice::Ipv6(ip) => (
+            ip.header().source_addr().into(),
+            ip.header().destination_addr().into(),
+        ),
+        NetSlice::Arp(_) => return None,
     };
-    match packet.transport? {
-        TransportSlice::Tcp(tcp) if tcp.syn() && !tcp.ack() => Some(Frame::Syn {
-            server: SocketAddr::new(destination, tcp.destination_port()),
-            client: SocketAddr::new(source, tcp.source_port()),
-        }),
-        _ => None,
-    }
+    let TransportSlice::Tcp(tcp) = packet.transport? else {
+        return None;
+    };
+    Some(Frame::Syn {
+        server: SocketAddr::new(destination, tcp.destination_port()),
+        client: SocketAddr::new(source, tcp.source_port()),
+    })
 }
 
 fn of_arp(arp: &ArpEthIpv4Packet) -> Frame {

@@ -13,6 +13,7 @@ mod device;
 mod driver;
 mod frames;
 mod links;
+mod peers;
 mod probe;
 mod readiness;
 mod sockets;

@@ -8,6 +8,8 @@ use nix::ifaddrs::getifaddrs;
 use nix::net::if_::InterfaceFlags;
 use nix::sys::socket::{LinkAddr, SockaddrStorage};
 
+use quorate_network::AddressRange;
+
 use crate::frames::Mac;
 
 /// A network interface on which neighbours are found by ARP and neighbour discovery.
@@ -79,6 +81,17 @@ impl Links {
         };
         let fitting = self.0.iter().filter(|link| fit(link).is_some());
         fitting.max_by_key(|link| (fit(link), link.is_running))
+    }
+
+    /// The link of each range that has one.
+    pub(crate) fn of_ranges<'a>(
+        &'a self,
+        ranges: &'a [AddressRange],
+    ) -> impl Iterator<Item = (AddressRange, &'a Link)> {
+        let link = |range: &AddressRange| range.addresses().find_map(|it| self.of(it));
+        ranges
+            .iter()
+            .filter_map(move |range| Some((*range, link(range)?)))
     }
 
     /// Whether one of this host's interfaces has this hardware address.

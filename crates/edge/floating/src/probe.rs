@@ -13,7 +13,7 @@ use quorate_region::transport::{Caller, Router};
 use crate::device::Device;
 use crate::frames::{self, Frame};
 use crate::links::Links;
-use crate::sockets::{FrameSockets, Traffic};
+use crate::sockets::NeighbourSockets;
 use crate::tenure::{PROBE_EVERY, PROBES};
 
 const METHOD: &str = "addresses.probe";
@@ -25,7 +25,7 @@ pub(crate) async fn probe(addresses: &[IpAddr]) -> io::Result<BTreeSet<IpAddr>> 
     let link_of = |address: &IpAddr| links.of(*address).filter(|link| link.is_running);
     let mut occupied =
         BTreeSet::from_iter(addresses.iter().copied().filter(|it| link_of(it).is_none()));
-    let sockets = FrameSockets::open(Traffic::Neighbours, addresses.iter())?;
+    let sockets = NeighbourSockets::open(addresses.iter())?;
     for _ in 0..PROBES {
         for address in addresses.iter().filter(|it| !occupied.contains(it)) {
             if let Some(link) = link_of(address) {
@@ -90,7 +90,7 @@ pub fn check_host(pool: &BTreeSet<IpAddr>) -> Result<(), String> {
         return Err(String::from(NO_LINK));
     }
     Device::create().map_err(|error| lacks_device(&error))?;
-    FrameSockets::open(Traffic::Neighbours, pool.iter()).map_err(|error| lacks_sockets(&error))?;
+    NeighbourSockets::open(pool.iter()).map_err(|error| lacks_sockets(&error))?;
     Ok(())
 }
 

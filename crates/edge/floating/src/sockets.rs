@@ -9,40 +9,42 @@ use socket2::{Domain, Protocol, SockFilter, Socket, Type};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
+use quorate_firewall::MIRRORED_TYPE;
+
 use crate::frames::{self, Frame};
 use crate::links::Link;
 
 /// More than any frame that passes the filters.
 const FRAME_BYTES: usize = 2_048;
+/// Space for a burst of new connections. The kernel may grant less.
+const MIRRORED_BUFFER_BYTES: usize = 4 << 20;
 
-/// The frames that one socket receives.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Traffic {
-    /// ARP and neighbour discovery.
-    Neighbours,
-    /// The first packets of TCP connections.
-    Handshakes,
-}
-
-/// A packet socket for one kind of traffic of one IP family, on all links.
+/// A packet socket for one kind of frames, on all links. Opening one needs `CAP_NET_RAW`.
 pub(crate) struct FrameSocket(AsyncFd<Socket>);
 
 impl FrameSocket {
-    /// Opens a socket for the family of `example`. That needs `CAP_NET_RAW`.
-    pub(crate) fn open(traffic: Traffic, example: IpAddr) -> io::Result<FrameSocket> {
-        let (ether_type, filter) = match (traffic, example) {
-            (Traffic::Neighbours, IpAddr::V4(_)) => (libc::ETH_P_ARP, vec![op(RETURN, 0, 0, ALL)]),
-            (Traffic::Neighbours, IpAddr::V6(_)) => (libc::ETH_P_IPV6, discovery_filter()),
-            (Traffic::Handshakes, IpAddr::V4(_)) => {
-                (libc::ETH_P_IP, syn_filter(23, op(HEADER_LENGTH, 0, 0, 14)))
-            }
-            (Traffic::Handshakes, IpAddr::V6(_)) => {
-                (libc::ETH_P_IPV6, syn_filter(20, op(SET_INDEX, 0, 0, 40)))
-            }
-        };
+    /// Opens a socket for the SYN packets that other hosts copy to this one.
+    pub(crate) fn for_mirrored() -> io::Result<FrameSocket> {
+        let socket = FrameSocket::open(MIRRORED_TYPE.into(), &[op(RETURN, 0, 0, ALL)])?;
+        socket
+            .0
+            .get_ref()
+            .set_recv_buffer_size(MIRRORED_BUFFER_BYTES)?;
+        Ok(socket)
+    }
+
+    /// Opens a socket for ARP or for neighbour discovery, by the family of `example`.
+    fn for_neighbours(example: IpAddr) -> io::Result<FrameSocket> {
+        match example {
+            IpAddr::V4(_) => FrameSocket::open(libc::ETH_P_ARP, &[op(RETURN, 0, 0, ALL)]),
+            IpAddr::V6(_) => FrameSocket::open(libc::ETH_P_IPV6, &discovery_filter()),
+        }
+    }
+
+    fn open(ether_type: i32, filter: &[SockFilter]) -> io::Result<FrameSocket> {
         let protocol = Protocol::from(i32::from((ether_type as u16).to_be()));
         let socket = Socket::new(Domain::PACKET, Type::RAW, Some(protocol))?;
-        socket.attach_filter(&filter)?;
+        socket.attach_filter(filter)?;
         socket.set_nonblocking(true)?;
         // SAFETY: the socket owns its descriptor, and nothing replaces it while it is registered.
         #[allow(
@@ -74,30 +76,12 @@ impl FrameSocket {
 
 /// Operations of classic BPF (`linux/filter.h`). Offsets count from the Ethernet header.
 const LOAD_BYTE: u16 = 0x30;
-const LOAD_INDEXED_BYTE: u16 = 0x50;
-const SET_INDEX: u16 = 0x01;
-const HEADER_LENGTH: u16 = 0xb1;
-const AND: u16 = 0x54;
 const IF_EQUAL: u16 = 0x15;
 const RETURN: u16 = 0x06;
 const ALL: u32 = FRAME_BYTES as u32;
 
 const fn op(code: u16, skip_if: u8, skip_else: u8, value: u32) -> SockFilter {
     SockFilter::new(code, skip_if, skip_else, value)
-}
-
-/// Passes TCP packets with SYN and without ACK. `index_header` loads the IP header's length.
-fn syn_filter(protocol_offset: u32, index_header: SockFilter) -> Vec<SockFilter> {
-    vec![
-        op(LOAD_BYTE, 0, 0, protocol_offset),
-        op(IF_EQUAL, 0, 5, 6),
-        index_header,
-        op(LOAD_INDEXED_BYTE, 0, 0, 14 + 13),
-        op(AND, 0, 0, 0x12),
-        op(IF_EQUAL, 0, 1, 0x02),
-        op(RETURN, 0, 0, ALL),
-        op(RETURN, 0, 0, 0),
-    ]
 }
 
 /// Passes ICMPv6's neighbour solicitations (135) and advertisements (136).
@@ -113,24 +97,23 @@ fn discovery_filter() -> Vec<SockFilter> {
     ]
 }
 
-/// One [`FrameSocket`] for each IP family that a set of addresses has.
-pub(crate) struct FrameSockets {
+/// The sockets for ARP and neighbour discovery, as far as a set of addresses has their families.
+pub(crate) struct NeighbourSockets {
     v4: Option<FrameSocket>,
     v6: Option<FrameSocket>,
 }
 
-impl FrameSockets {
+impl NeighbourSockets {
     pub(crate) fn open<'a>(
-        traffic: Traffic,
         addresses: impl Iterator<Item = &'a IpAddr> + Clone,
-    ) -> io::Result<FrameSockets> {
+    ) -> io::Result<NeighbourSockets> {
         let of_family = |is: fn(&IpAddr) -> bool| {
             let example = addresses.clone().find(|it| is(it));
             example
-                .map(|it| FrameSocket::open(traffic, *it))
+                .map(|it| FrameSocket::for_neighbours(*it))
                 .transpose()
         };
-        Ok(FrameSockets {
+        Ok(NeighbourSockets {
             v4: of_family(IpAddr::is_ipv4)?,
             v6: of_family(IpAddr::is_ipv6)?,
         })

@@ -20,10 +20,11 @@ pub(crate) const PROBE_EVERY: Duration = Duration::from_millis(40);
 const RIVAL_AFTER: Duration = Duration::from_secs(3);
 const PROBE_RIVAL_EVERY: Duration = Duration::from_secs(1);
 /// The pauses between announcements, in milliseconds. The last is repeated, for neighbours that were cut off.
-const ANNOUNCE_AFTER_MS: [u64; 5] = [200, 800, 2_000, 5_000, 30_000];
+const ANNOUNCE_AFTER_MS: [u64; 5] = [200, 800, 2_000, 5_000, 10_000];
+/// The least time between two announcements that answer a rival.
 const DEFEND_AFTER: Duration = Duration::from_secs(1);
 /// How long a rival that claimed a held address is reported.
-const CONFLICT_LASTS: Duration = Duration::from_secs(35);
+const CONFLICT_LASTS: Duration = Duration::from_secs(25);
 
 /// The conditions under which a node may answer at an address that the catalog gives it.
 #[derive(Debug, Clone, Copy)]
@@ -42,6 +43,8 @@ pub(crate) enum Effect {
     /// Adds the address, announces it, and tickles the former holder's clients.
     Take,
     Announce,
+    /// Announces the address, and probes for a machine that has taken it in silence.
+    Check,
     /// Removes the address. Its connections stay, as it may come back.
     Remove,
 }
@@ -57,6 +60,7 @@ enum Phase {
 pub(crate) struct Tenure {
     phase: Phase,
     due: Instant,
+    announced_at: Instant,
     /// The last other machine that claimed the address, and when.
     rival: Option<(Mac, Instant)>,
     /// Whether another machine has asked for the address since the lease ended. The catalog may have chosen it meanwhile.
@@ -71,6 +75,7 @@ impl Tenure {
                 is_ours: is_handed_over,
             },
             due: now,
+            announced_at: now,
             rival: None,
             has_yielded: false,
         }
@@ -114,7 +119,7 @@ impl Tenure {
             // The neighbours have heard the claim too, and must be set right.
             Phase::Holding { announced } => {
                 *announced = (*announced).min(2);
-                self.due = self.due.min(now + DEFEND_AFTER);
+                self.due = self.due.min(self.announced_at + DEFEND_AFTER);
             }
             Phase::Suspended { is_ours } => *is_ours = false,
         }
@@ -148,7 +153,11 @@ impl Tenure {
             Phase::Probing { unanswered, since } => Some(self.probe(now, unanswered, since)),
             Phase::Holding { announced } => {
                 self.hold(now, announced + 1);
-                Some(Effect::Announce)
+                Some(if announced + 1 < ANNOUNCE_AFTER_MS.len() {
+                    Effect::Announce
+                } else {
+                    Effect::Check
+                })
             }
         }
     }
@@ -171,6 +180,7 @@ impl Tenure {
     fn hold(&mut self, now: Instant, announced: usize) {
         let announced = announced.min(ANNOUNCE_AFTER_MS.len() - 1);
         self.phase = Phase::Holding { announced };
+        self.announced_at = now;
         self.due = now + Duration::from_millis(ANNOUNCE_AFTER_MS[announced]);
     }
 }
@@ -178,7 +188,7 @@ impl Tenure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use Effect::{Announce, Probe, Remove, Take};
+    use Effect::{Announce, Check, Probe, Remove, Take};
 
     const OTHER: Mac = Mac([2; 6]);
     const LEASED: Conditions = Conditions {
@@ -284,9 +294,11 @@ mod tests {
     #[test]
     fn a_holder_answers_a_rivals_claim_with_announcements() {
         let mut bench = Bench::new(true);
-        bench.run(10_000, LEASED, None);
+        assert_eq!(bench.run(20_000, LEASED, None).last(), Some(&Check));
         bench.0.note_claim(OTHER, bench.1, true);
-        assert_eq!(bench.run(1_001, LEASED, None), [Announce]);
+        assert_eq!(bench.run(1, LEASED, None), [Announce]);
+        bench.0.note_claim(OTHER, bench.1, true);
+        assert_eq!(bench.run(900, LEASED, None), []);
         assert_eq!(bench.0.rival(bench.1), Some(OTHER));
     }
 }

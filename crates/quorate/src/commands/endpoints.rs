@@ -10,12 +10,13 @@ use quorate_floating::find_occupied;
 use quorate_installation::host::load_config;
 use quorate_installation::network::{EXPOSING_SERVICES, read_status};
 use quorate_installation::reach::GatewayRegion;
-use quorate_network::{ApiAddress, EndpointMove, MovePlanner, RegionHosts};
+use quorate_network::{Allocator, ApiAddress, EndpointMove, MovePlanner, RegionHosts};
 
 use crate::cli::{EndpointsCommand, MoveArgs};
 use crate::table::{print_table, say};
 
 const API: &str = "api";
+const NO_PROBE: &str = "no node can check whether the new addresses are free";
 /// Controllers write the resources' records too, so a move may have to be planned again.
 const ATTEMPTS_MAX: usize = 10;
 
@@ -38,22 +39,16 @@ pub(crate) async fn endpoints(command: EndpointsCommand) -> anyhow::Result<()> {
             .map_or(format!("GATEWAY:{}", at.port), |_| at.to_string())
     };
     let row = |it: &EndpointMove| [it.resource.clone(), place(it.from), place(it.to)];
-    if moves.is_empty() {
+    let mut rows: Vec<_> = moves.iter().map(row).collect();
+    if let Some(from) = status.api.filter(|_| moves_api)
+        && let Some(to) = mover.move_api(from, &moves, args.dry_run).await?
+    {
+        rows.push([API.to_owned(), from.to_string(), to.to_string()]);
+    }
+    if rows.is_empty() {
         say("No endpoint can have a better address than it has.");
     } else {
-        print_table(["RESOURCE", "FROM", "TO"], moves.iter().map(row).collect());
-    }
-    if let Some(api) = status
-        .api
-        .filter(|it| moves_api && mover.occupied.contains(it))
-    {
-        say(&format!(
-            "The API leaves {api}. `quorate env` has its new address."
-        ));
-        if !args.dry_run {
-            let txn = Txn::new().discard::<ApiAddress>(ApiAddress::ID);
-            mover.region.remote.catalog().commit(txn).await?;
-        }
+        print_table(["RESOURCE", "FROM", "TO"], rows);
     }
     if args.dry_run {
         say("Nothing was changed.");
@@ -91,6 +86,38 @@ impl Mover {
         bail!("the resources keep changing, so none was moved. Try again, or name fewer")
     }
 
+    /// Gives the API another address if its own has left the pool, or another machine has it. Returns the new one.
+    async fn move_api(
+        &self,
+        from: IpAddr,
+        moves: &[EndpointMove],
+        is_dry_run: bool,
+    ) -> anyhow::Result<Option<IpAddr>> {
+        let catalog = self.region.remote.catalog();
+        let mut allocator = Allocator::read(catalog.view())?;
+        self.occupied.iter().for_each(|it| allocator.exclude(*it));
+        moves.iter().for_each(|it| allocator.take(it.to));
+        if allocator.offers(from) {
+            return Ok(None);
+        }
+        let hosts = RegionHosts::read(catalog.view())?;
+        for to in allocator.spare() {
+            let found = find_occupied(&hosts, &self.region.caller, &[to]).await;
+            if found.context(NO_PROBE)?.is_empty() {
+                if !is_dry_run {
+                    catalog
+                        .commit(Txn::new().put(ApiAddress::ID, &ApiAddress(to)))
+                        .await?;
+                }
+                return Ok(Some(to));
+            }
+        }
+        eprintln!(
+            "The API stays at {from} for as long as a host lists it, because the pool has no other address for it."
+        );
+        Ok(None)
+    }
+
     /// Plans until all new addresses are known to be free. `free` has those that were probed.
     async fn plan(
         &mut self,
@@ -115,7 +142,7 @@ impl Mover {
             }
             let found =
                 find_occupied(&RegionHosts::read(view)?, &self.region.caller, &unknown).await;
-            let found = found.context("no node can check whether the new addresses are free")?;
+            let found = found.context(NO_PROBE)?;
             free.extend(unknown.into_iter().filter(|it| !found.contains(it)));
             self.occupied.extend(found);
         }

@@ -31,6 +31,11 @@ async fn change(
     let region = GatewayRegion::follow(&layout, &layout.pick_region(region)?)?;
     let group = change.commit(&region.remote.catalog(), &id).await?;
     let status = read_status(&region.remote).await?;
+    for node in &status.unreached {
+        eprintln!(
+            "{node} is down or cut off. If it still runs, it admits the former sources until it is back."
+        );
+    }
     let Some(group) = group else {
         say(&format!("{id} is no longer defined."));
         show_open(&status);

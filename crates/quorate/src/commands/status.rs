@@ -126,6 +126,19 @@ fn show(region: &RegionStatus, shared: Option<IpAddr>) {
         say(&format!("\n{id}: {detail}"));
     }
     show_open(&region.network);
+    show_without_effect(region);
+    if !region.sentinels.is_empty() {
+        say("");
+        let header = ["ZONE", "SENTINEL", "WITH TLS", "WATCHES"];
+        print_table(header, region.sentinels.iter().map(sentinel_row).collect());
+    }
+    if !region.tables.is_empty() {
+        show_tables(&region.tables);
+        show_replication(&region.tables);
+    }
+}
+
+fn show_without_effect(region: &RegionStatus) {
     if !region.without_effect.is_empty() {
         say("");
         let row = |(id, names): (&String, &BTreeSet<String>)| {
@@ -135,15 +148,6 @@ fn show(region: &RegionStatus, shared: Option<IpAddr>) {
             ["RESOURCE", "STORED, BUT WITHOUT EFFECT"],
             region.without_effect.iter().map(row).collect(),
         );
-    }
-    if !region.sentinels.is_empty() {
-        say("");
-        let header = ["ZONE", "SENTINEL", "WITH TLS", "WATCHES"];
-        print_table(header, region.sentinels.iter().map(sentinel_row).collect());
-    }
-    if !region.tables.is_empty() {
-        show_tables(&region.tables);
-        show_replication(&region.tables);
     }
 }
 
@@ -160,7 +164,10 @@ fn show_addresses(network: &NetworkStatus) {
         say("");
         let header = ["FLOATING ADDRESS", "HELD BY", "FOR"];
         print_table(header, network.addresses.iter().map(row).collect());
-        say(&format!("spare addresses: {}", network.spare));
+        say(&format!(
+            "addresses that the region does not use: {}",
+            network.spare
+        ));
     }
     for advice in &network.warnings {
         say(&format!("\n{} {}", advice.found, advice.remedy));

@@ -44,6 +44,7 @@ pub(crate) fn spawn_network(
         let driver = AddressDriverConfig {
             node: own.info.id.clone(),
             pool: config.floating_pool(),
+            ranges: config.floating_addresses.clone(),
             api_port: config.api.port(),
             catalog: parts.catalog.clone(),
             lease: parts.lease.clone(),

@@ -1,9 +1,11 @@
 //! The catalog record of node addresses and certificate revocations (the directory), and how a process keeps its copy current.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use quorate_region::{Directory, KnownDirectory};
 
+use crate::endpoint::Endpoint;
 use crate::error::CatalogError;
 use crate::record::{Record, key_of};
 use crate::view::View;
@@ -33,6 +35,29 @@ pub async fn follow_directory(view: View, known: KnownDirectory) {
             return;
         }
     }
+}
+
+/// The names for the certificate of an engine at `own`: [`gateway_names`], and the addresses that endpoints still have although this
+/// host no longer lists them.
+///
+/// # Errors
+/// When the catalog cannot be read.
+pub fn certificate_names(
+    view: &View,
+    configured: &[String],
+    own: IpAddr,
+) -> Result<Vec<String>, CatalogError> {
+    let mut names = gateway_names(view, configured, own)?;
+    let endpoints = view.table::<Endpoint>()?;
+    let used = endpoints
+        .iter()
+        .filter_map(|it| Some(it.record.at.host?.to_string()));
+    let mut further: BTreeSet<String> = used.chain([own.to_string(), "localhost".into()]).collect();
+    for name in &names {
+        further.remove(name);
+    }
+    names.extend(further);
+    Ok(names)
 }
 
 /// The `configured` gateway names, plus the addresses of hosts that have joined since. Those are added only if this node's `own`

@@ -57,7 +57,7 @@ pub use clock::{keep_time, serve_clocks};
 pub use config::LeaseConfig;
 pub use controller::{Controller, Plan, run_controller};
 pub use deaths::{OnEnd, answers, refuses, stay, watch_deaths};
-pub use directory::{DIRECTORY_ID, follow_directory, gateway_names};
+pub use directory::{DIRECTORY_ID, certificate_names, follow_directory, gateway_names};
 pub use disk_stamp::{DiskStamp, DiskStamper, Rollback, StampError};
 pub use draft::Draft;
 pub use driver::{Driven, Progress, drive_all, register};

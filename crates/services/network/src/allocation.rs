@@ -7,6 +7,7 @@ use std::ops::RangeInclusive;
 use quorate_control::{CatalogError, Endpoint, EndpointAddress, View};
 
 use crate::controller::api_address;
+use crate::holders::FloatingAddress;
 use crate::hosts::RegionHosts;
 
 /// A snapshot of a region's pool of floating addresses, and of their use.
@@ -17,6 +18,8 @@ pub struct Allocator {
     /// The ports in use at each floating address, and under `None` at the gateways' shared ones.
     ports: BTreeMap<Option<IpAddr>, BTreeSet<u16>>,
     vacated: BTreeSet<EndpointAddress>,
+    /// The addresses in use at which another machine answers too.
+    contested: BTreeSet<IpAddr>,
 }
 
 impl Allocator {
@@ -32,6 +35,13 @@ impl Allocator {
         };
         if api.is_some() {
             allocator.pool = RegionHosts::read(view)?.pool();
+        }
+        for contested in view
+            .table::<FloatingAddress>()?
+            .iter()
+            .filter(|it| it.record.has_rival)
+        {
+            allocator.contested.extend(contested.id.parse::<IpAddr>());
         }
         for endpoint in view.table::<Endpoint>()?.iter() {
             allocator.take(endpoint.record.at);
@@ -105,6 +115,7 @@ impl Allocator {
         range: RangeInclusive<u16>,
     ) -> impl Iterator<Item = EndpointAddress> {
         let mut used = Vec::from_iter(self.pool.iter().copied().filter(|it| self.users(*it) > 0));
+        used.retain(|it| !self.contested.contains(it));
         used.sort_by_key(|it| self.users(*it));
         let with_port = move |port| {
             let hosts = used.clone().into_iter().map(Some);

@@ -98,7 +98,11 @@ impl Controller for NetworkController {
             let stored = records.get(&id);
             let present = stored.map(|it| it.record.clone()).unwrap_or_default();
             let candidates = nodes.candidates(*address);
-            let next = decide_holder(&present, demand, &candidates, UnixMillis::now());
+            let mut next = decide_holder(&present, demand, &candidates, UnixMillis::now());
+            next.has_rival = nodes
+                .reports
+                .iter()
+                .any(|it| it.1.rivals.contains_key(address));
             if next != present {
                 plans.push(Plan {
                     what: format!("address {id}: {}", describe(&next)),

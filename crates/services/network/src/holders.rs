@@ -29,6 +29,8 @@ pub struct FloatingAddress {
     pub is_handed_over: bool,
     /// Whether the holder keeps the address without a lease, because it runs the only server that could be behind it.
     pub is_pinned: bool,
+    /// Whether the holder reports another machine at the address, so that no further endpoint is to share it.
+    pub has_rival: bool,
     /// The servers that were last behind the address. Once none of them is left, a move cuts no connection.
     pub servers: BTreeSet<SocketAddr>,
 }
@@ -48,6 +50,7 @@ impl FloatingAddress {
             successor: None,
             is_handed_over,
             is_pinned: false,
+            has_rival: self.has_rival,
             servers: self.servers.clone(),
         }
     }

@@ -27,6 +27,6 @@ pub use hosts::{GatewaySettings, HostSettings, Naming, RegionHosts};
 pub use moves::{EndpointMove, MoveError, MovePlanner, return_foreign_endpoints};
 pub use services::ExposingServices;
 pub use status::{
-    ADDRESSES_WARNING, AddressStatus, Advice, FIREWALL_WARNING, GroupStatus, NetworkStatus,
-    REFUSALS_KEY, WARNING_PREFIX,
+    ADDRESSES_WARNING, AddressStatus, Advice, FIREWALL_WARNING, GroupStatus, MIRROR_WARNING,
+    NetworkStatus, REFUSALS_KEY, WARNING_PREFIX,
 };

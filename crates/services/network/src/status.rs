@@ -20,6 +20,8 @@ use crate::services::ExposingServices;
 pub const WARNING_PREFIX: &str = "network ";
 /// The subject of a node's warning that it cannot hold floating addresses.
 pub const ADDRESSES_WARNING: &str = "network addresses";
+/// The subject of a node's warning that the other hosts do not learn of its connections at once.
+pub const MIRROR_WARNING: &str = "network mirror";
 /// The subject of a node's warning that it cannot filter its engines' ports.
 pub const FIREWALL_WARNING: &str = "network firewall";
 /// The key in a node's session for the connections that its firewall has refused, by resource.
@@ -41,6 +43,8 @@ pub struct NetworkStatus {
     pub security_groups: Vec<GroupStatus>,
     /// The resources that admit every source.
     pub open_to_all: Vec<String>,
+    /// The nodes that the region does not reach. If one still runs, it admits the sources that it last knew.
+    pub unreached: Vec<NodeId>,
     /// The operator's things to do.
     pub warnings: Vec<Advice>,
 }
@@ -119,13 +123,19 @@ impl NetworkStatus {
         let exposures = services.exposures(view)?;
         let mut status = NetworkStatus {
             api: api_address(view)?,
+            unreached: sessions
+                .sessions
+                .iter()
+                .filter(|it| !it.alive)
+                .map(|it| it.node.clone())
+                .collect(),
             ..NetworkStatus::default()
         };
         status.read_addresses(view, sessions, &hosts, &exposures)?;
         status.read_groups(view, &hosts, &exposures)?;
         status.warnings = [
             status.advise_on_protection(&hosts, &exposures),
-            status.advise_on_addresses(),
+            status.advise_on_addresses(&hosts.pool()),
             Vec::from_iter(status.advise_on_releases(&hosts)),
         ]
         .concat();
@@ -273,8 +283,8 @@ impl NetworkStatus {
         all
     }
 
-    fn advise_on_addresses(&self) -> Vec<Advice> {
-        let with = |is: fn(&AddressStatus) -> bool| {
+    fn advise_on_addresses(&self, pool: &BTreeSet<IpAddr>) -> Vec<Advice> {
+        let with = |is: &dyn Fn(&AddressStatus) -> bool| {
             let named = |it: &AddressStatus| {
                 let users = Vec::from_iter(it.users.keys().cloned()).join(" and ");
                 let rival = it.rival.iter().map(|rival| format!(", taken by {rival}"));
@@ -284,18 +294,23 @@ impl NetworkStatus {
         };
         let advice = [
             Advice::listing(
+                "Some hosts no longer list these, which are gone once none does",
+                with(&|it| !pool.is_empty() && !pool.contains(&it.address)),
+                "`quorate endpoints move` gives them others.",
+            ),
+            Advice::listing(
                 "Another machine answers at",
-                with(|it| it.rival.is_some()),
+                with(&|it| it.rival.is_some()),
                 "Take the address from that machine, or give the endpoint another with `quorate endpoints move`.",
             ),
             Advice::listing(
                 "No host answers at",
-                with(|it| it.holder.is_none() && it.rival.is_none()),
+                with(&|it| it.holder.is_none() && it.rival.is_none()),
                 "Start the hosts that are down. A host that cannot hold an address says why in its own warning.",
             ),
             Advice::listing(
                 "The pool of floating addresses ran out. Endpoints share these, which do not follow their primaries",
-                with(|it| it.is_shared),
+                with(&|it| it.is_shared),
                 "Add to `floating_addresses` on every host, then run `quorate endpoints move`.",
             ),
         ];

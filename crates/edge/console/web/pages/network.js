@@ -56,7 +56,7 @@ function confirming(title, of, effect, act) {
 
 /** @param {string} region */
 export function groupsPanel(region) {
-  const { security_groups, open_to_all } = network(region);
+  const { security_groups, open_to_all, unreached } = network(region);
   const manages = may("quorate:ManageSecurityGroups");
   const change = (/** @type {string} */ group, /** @type {unknown} */ change) =>
     call("security-group", { region, group, change });
@@ -95,6 +95,8 @@ export function groupsPanel(region) {
     ),
     list(open_to_all).length > 0 &&
       h("p", { class: "busy" }, t("Open to all who reach a host: {names}", { names: open_to_all.join(", ") })),
+    list(unreached).length > 0 &&
+      hint(t("Changes do not reach these nodes until they are back: {names}", { names: unreached.join(", ") })),
     manages &&
       form(
         allow,

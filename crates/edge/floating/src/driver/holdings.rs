@@ -17,9 +17,9 @@ use super::AddressDriverConfig;
 use crate::device::Device;
 use crate::frames::{self, Frame};
 use crate::links::{Link, Links};
-use crate::sockets::FrameSockets;
+use crate::sockets::NeighbourSockets;
 use crate::tenure::{Conditions, Effect, Tenure};
-use crate::tickles::Tickler;
+use crate::tickles::{Tickler, tickle_own_clients};
 
 /// The interval at which an address without a lease is prolonged.
 const PROLONG_EVERY: Duration = Duration::from_millis(250);
@@ -35,6 +35,8 @@ struct Holding {
     prolonged: Option<(Option<Instant>, Instant)>,
     /// The commit that hands the address over, and when it began.
     handover: Option<(JoinSet<()>, Instant)>,
+    /// The task that tickles this host's clients while the address is suspended.
+    tickling: JoinSet<()>,
     /// The socket that keeps the link in the multicast group where neighbours ask for an IPv6 address.
     membership: Option<Socket>,
 }
@@ -43,7 +45,7 @@ pub(super) struct Holdings<'a> {
     config: &'a AddressDriverConfig,
     tickler: &'a Tickler,
     device: Device,
-    neighbours: &'a FrameSockets,
+    neighbours: &'a NeighbourSockets,
     records: Mirror<FloatingAddress>,
     own: BTreeMap<IpAddr, Holding>,
     /// The lease's end at the last pass, if it was still to come.
@@ -55,7 +57,7 @@ impl<'a> Holdings<'a> {
         config: &'a AddressDriverConfig,
         tickler: &'a Tickler,
         device: Device,
-        neighbours: &'a FrameSockets,
+        neighbours: &'a NeighbourSockets,
     ) -> Holdings<'a> {
         Holdings {
             config,
@@ -122,6 +124,7 @@ impl<'a> Holdings<'a> {
                 tenure: Tenure::begin(Instant::now(), stored.record.is_handed_over && is_fresh),
                 prolonged: None,
                 handover: None,
+                tickling: JoinSet::new(),
                 membership: None,
             });
             self.step(address, &mut holding, &stored, links.of(address), until)?;
@@ -180,7 +183,7 @@ impl<'a> Holdings<'a> {
         };
         let effect = holding.tenure.step(now, conditions);
         if effect == Some(Effect::Take) {
-            holding.prolonged = None;
+            (holding.prolonged, holding.tickling) = (None, JoinSet::new());
         }
         if holding.tenure.is_holding() {
             self.prolong(address, holding, until.filter(|_| !conditions.is_pinned))?;
@@ -189,11 +192,18 @@ impl<'a> Holdings<'a> {
             (Some(Effect::Remove), _) => {
                 self.device.remove(address)?;
                 self.tickler.end(address);
+                if !conditions.is_releasing {
+                    holding.tickling.spawn(tickle_own_clients(address));
+                }
                 tracing::info!(%address, ?conditions, "this node no longer answers at a floating address");
             }
             (Some(Effect::Probe), Some(link)) => self.send(link, &frames::probe(link.mac, address)),
             (Some(Effect::Announce), Some(link)) => {
                 self.send(link, &frames::announcement(link.mac, address))
+            }
+            (Some(Effect::Check), Some(link)) => {
+                self.send(link, &frames::probe(link.mac, address));
+                self.send(link, &frames::announcement(link.mac, address));
             }
             (Some(Effect::Take), Some(link)) => {
                 holding.membership = join_group(address, link)?;

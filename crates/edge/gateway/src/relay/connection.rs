@@ -15,9 +15,9 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::relay::cancel::{CANCEL_BYTES_MAX, Opening, classify};
 use crate::relay::config::RelayConfig;
-use crate::relay::follow::EndpointState;
 use crate::relay::pump::{First, pump};
 use crate::relay::slot::{Membership, Slot};
+use crate::relay::state::EndpointState;
 use crate::relay::stats::add;
 
 /// TCP keepalive probes that may go unanswered.

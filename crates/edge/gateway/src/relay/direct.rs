@@ -21,8 +21,8 @@ use quorate_control::EndpointProtocol;
 use quorate_steering::{Connection, Owner, Steering, connections, cut, find_listener};
 use tokio::sync::watch;
 
-use crate::relay::follow::EndpointState;
 use crate::relay::slot::Targets;
+use crate::relay::state::EndpointState;
 
 /// Initial backoff for probing a target that does not accept clients. It doubles each time.
 const PAUSE: Duration = Duration::from_millis(20);

@@ -14,8 +14,8 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use crate::relay::connection::carry;
 use crate::relay::direct::lead;
 use crate::relay::filter::Client;
-use crate::relay::follow::EndpointState;
 use crate::relay::ports::{bind, bind_floating};
+use crate::relay::state::EndpointState;
 use crate::relay::stats::add;
 
 /// Backoff after `accept` fails, as when file descriptors run out.

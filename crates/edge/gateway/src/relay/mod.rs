@@ -28,6 +28,7 @@ mod ports;
 mod pump;
 mod readiness;
 mod slot;
+mod state;
 mod stats;
 mod terminator;
 mod zone;
@@ -37,8 +38,8 @@ mod tests;
 
 pub use cancel::CancelHandler;
 pub use config::RelayConfig;
-pub use follow::Relay;
 pub use ports::bind_floating;
+pub use state::Relay;
 pub use stats::{EndpointReport, RelayStats, RelayStatsRead};
 pub use terminator::Terminator;
 pub(crate) use zone::{Host, Zones, name_server};

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use quorate_archive::Archive;
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{Catalog, CatalogError, Lease, Stored, Txn, gateway_names};
+use quorate_control::{Catalog, CatalogError, Lease, Stored, Txn, certificate_names};
 use quorate_engines::guard::GuardProgram;
 use quorate_engines::memcached::MemcachedHost;
 use quorate_engines::redis::{AGENT_ACCOUNT, RedisClient, RedisHost};
@@ -238,17 +238,14 @@ impl AgentHost {
 
     /// Fresh certificates for an engine.
     pub(crate) fn certificates(&self) -> Result<TlsPem, EngineError> {
-        let names = gateway_names(
+        let names = certificate_names(
             self.catalog.view(),
             &self.config.endpoint_names,
             self.config.engine_ip,
         );
-        let mut names = names
+        let names = names
             .map_err(std::io::Error::other)
             .map_err(EngineError::io("make a certificate"))?;
-        names.push(self.config.engine_ip.to_string());
-        names.push(String::from("localhost"));
-        names.dedup();
         let failed = |e| EngineError::io("make a certificate")(std::io::Error::other(e));
         let issued = self.issuer.server(names).map_err(failed)?;
         Ok(TlsPem {

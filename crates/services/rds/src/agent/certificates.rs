@@ -3,7 +3,7 @@
 use std::io;
 
 use quorate_base::Revision;
-use quorate_control::{DIRECTORY_ID, gateway_names};
+use quorate_control::{DIRECTORY_ID, certificate_names};
 use quorate_engines::{EngineError, MemberPaths, SqlServer, TlsPem};
 use quorate_region::{Directory, IssuedCertificate};
 
@@ -75,17 +75,14 @@ pub fn prepare_folder(
 }
 
 fn write_server(host: &AgentHost, paths: &MemberPaths, trust: &Trust) -> Result<(), EngineError> {
-    let names = gateway_names(
+    let names = certificate_names(
         host.catalog.view(),
         &host.config.endpoint_names,
         host.config.engine_ip,
     );
-    let mut names = names
+    let names = names
         .map_err(io::Error::other)
         .map_err(EngineError::io(DOING))?;
-    names.push(host.config.engine_ip.to_string());
-    names.push(String::from("localhost"));
-    names.dedup();
     let server = trust
         .server(&host.issuer, names)
         .map_err(EngineError::io(DOING))?;

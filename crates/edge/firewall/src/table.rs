@@ -1,4 +1,4 @@
-//! Transactions and queries on nftables' netlink socket.
+//! One nftables table: transactions and queries on its netlink socket.
 
 use std::io;
 
@@ -7,7 +7,9 @@ use netlink_packet_core::{
     NLM_F_ACK, NLM_F_APPEND, NLM_F_CREATE, NLM_F_DUMP, NLM_F_REQUEST, NetlinkHeader,
     NetlinkMessage, NetlinkPayload,
 };
-use netlink_packet_netfilter::nftables::NfTablesMessage;
+use netlink_packet_netfilter::nftables::{
+    NfTablesMessage, RuleAttribute, RuleMessage, TableAttribute, TableFlags, TableMessage,
+};
 use netlink_packet_netfilter::none::ControlMessage;
 use netlink_packet_netfilter::{
     NetfilterHeader, NetfilterMessage, NetfilterMessageInner, NetfilterProtoFamily,
@@ -19,18 +21,62 @@ const ANSWER_BYTES: usize = 64 << 10;
 /// `NFNL_SUBSYS_NFTABLES`, which a transaction names at its beginning and end.
 const NFTABLES: u16 = 10;
 
-/// A netlink socket for nftables. The tables that it owns end with it.
-pub(crate) struct NetfilterSocket(Socket);
+/// An nftables table, with the netlink socket that changes it.
+pub(crate) struct Table {
+    socket: Socket,
+    family: NetfilterProtoFamily,
+    pub(crate) name: String,
+}
 
-impl NetfilterSocket {
-    pub(crate) fn open() -> io::Result<NetfilterSocket> {
+impl Table {
+    pub(crate) fn open(family: NetfilterProtoFamily, name: String) -> io::Result<Table> {
         let socket = Socket::new(NETLINK_NETFILTER)?;
         socket.bind_auto()?;
-        Ok(NetfilterSocket(socket))
+        Ok(Table {
+            socket,
+            family,
+            name,
+        })
+    }
+
+    /// Replaces the table, if there is one, by one with these chains and rules.
+    pub(crate) fn replace(
+        &self,
+        flags: TableFlags,
+        content: Vec<NfTablesMessage>,
+    ) -> io::Result<()> {
+        let create = self.with(|mut it| {
+            it.attributes.push(TableAttribute::Flags(flags));
+            NfTablesMessage::NewTable(it)
+        });
+        // Deleting a table that is not there would fail the transaction.
+        let emptied = vec![
+            create.clone(),
+            self.with(NfTablesMessage::DeleteTable),
+            create,
+        ];
+        self.commit([emptied, content].concat())
+    }
+
+    pub(crate) fn delete(&self) -> io::Result<()> {
+        self.commit(vec![self.with(NfTablesMessage::DeleteTable)])
+    }
+
+    /// The table's rules, by chain and in order.
+    pub(crate) fn rules(&self) -> io::Result<Vec<NfTablesMessage>> {
+        let attributes = vec![RuleAttribute::Table(self.name.clone())];
+        let request = self.message(NfTablesMessage::GetRule(RuleMessage { attributes }));
+        self.socket.send(&encode(NLM_F_DUMP, request), 0)?;
+        self.receive()
+    }
+
+    fn with(&self, change: impl FnOnce(TableMessage) -> NfTablesMessage) -> NfTablesMessage {
+        let attributes = vec![TableAttribute::Name(self.name.clone())];
+        change(TableMessage { attributes })
     }
 
     /// Makes all changes, or none.
-    pub(crate) fn commit(&self, changes: Vec<NfTablesMessage>) -> io::Result<()> {
+    fn commit(&self, changes: Vec<NfTablesMessage>) -> io::Result<()> {
         let mark = |message| {
             let header = NetfilterHeader::new(NetfilterProtoFamily::Unspec, 0, NFTABLES);
             encode(
@@ -46,21 +92,15 @@ impl NetfilterSocket {
                 _ => NLM_F_CREATE | NLM_F_APPEND,
             };
             let ack = if number == last { NLM_F_ACK } else { 0 };
-            bytes.extend(encode(flags | ack, of_inet(change)));
+            bytes.extend(encode(flags | ack, self.message(change)));
         }
         bytes.extend(mark(ControlMessage::BatchEnd));
         // A transaction must be one message.
-        if bytes.len() > getsockopt(&self.0, sockopt::SndBuf)? / 2 {
-            setsockopt(&self.0, sockopt::SndBufForce, &bytes.len())?;
+        if bytes.len() > getsockopt(&self.socket, sockopt::SndBuf)? / 2 {
+            setsockopt(&self.socket, sockopt::SndBufForce, &bytes.len())?;
         }
-        self.0.send(&bytes, 0)?;
+        self.socket.send(&bytes, 0)?;
         self.receive().map(drop)
-    }
-
-    /// Lists what `request` asks for.
-    pub(crate) fn dump(&self, request: NfTablesMessage) -> io::Result<Vec<NfTablesMessage>> {
-        self.0.send(&encode(NLM_F_DUMP, of_inet(request)), 0)?;
-        self.receive()
     }
 
     /// Reads all answers, so that none is left for the next request. The kernel has queued each before it can be asked for.
@@ -69,7 +109,7 @@ impl NetfilterSocket {
         let mut messages = Vec::new();
         let mut failure = None;
         loop {
-            let length = match self.0.recv(&mut answer, libc::MSG_DONTWAIT) {
+            let length = match self.socket.recv(&mut answer, libc::MSG_DONTWAIT) {
                 Ok(length) => length,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
                 // The kernel had more errors to report than fit into the socket.
@@ -100,12 +140,11 @@ impl NetfilterSocket {
         }
         failure.map_or(Ok(messages), Err)
     }
-}
 
-/// A message about a table that sees both IPv4 and IPv6.
-fn of_inet(message: NfTablesMessage) -> NetfilterMessage {
-    let header = NetfilterHeader::new(NetfilterProtoFamily::Inet, 0, 0);
-    NetfilterMessage::new(header, NetfilterMessageInner::NfTables(message))
+    fn message(&self, message: NfTablesMessage) -> NetfilterMessage {
+        let header = NetfilterHeader::new(self.family, 0, 0);
+        NetfilterMessage::new(header, NetfilterMessageInner::NfTables(message))
+    }
 }
 
 fn encode(flags: u16, message: NetfilterMessage) -> Vec<u8> {
