@@ -174,6 +174,12 @@ def test_a_client_that_connects_to_a_holder_which_is_already_lost_is_woken(regio
             late.recv(1)
 
 
+def test_a_stopped_host_leaves_nothing_in_its_kernel(region):
+    until(lambda: "dup to" in region.hosts.run(HOSTS[0], "nft list ruleset 2>&1"), 10, "SYNs are copied")
+    with lost(region, stopped, HOSTS[0]):
+        assert "quorate" not in region.hosts.run(HOSTS[0], "nft list ruleset; ip address")
+
+
 def test_a_planned_failover_takes_the_address_along(region, orders):
     old = region.primary_host("orders")
     Rds(region).api.reboot_db_instance(DBInstanceIdentifier="orders", ForceFailover=True)

@@ -6,9 +6,14 @@ use tokio::task::JoinSet;
 /// The number of threads in each extra thread pool. Tasks block these threads on disk I/O, so there are more than a small host has
 /// processors.
 const THREADS: usize = 4;
+const CLEAN_UP_MAX: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// A pool whose tasks end with it.
-pub(crate) struct Threads(Option<Runtime>);
+pub(crate) struct Threads {
+    runtime: Option<Runtime>,
+    /// Whether dropping the pool waits until its tasks have been dropped.
+    is_awaited: bool,
+}
 
 impl Threads {
     pub(crate) fn start(name: &str) -> std::io::Result<Threads> {
@@ -17,7 +22,17 @@ impl Threads {
             .thread_name(name)
             .enable_all()
             .build()?;
-        Ok(Threads(Some(runtime)))
+        Ok(Threads {
+            runtime: Some(runtime),
+            is_awaited: false,
+        })
+    }
+
+    /// A pool whose tasks clean up when they are dropped, so that the process must not exit before.
+    pub(crate) fn start_awaited(name: &str) -> std::io::Result<Threads> {
+        let mut threads = Threads::start(name)?;
+        threads.is_awaited = true;
+        Ok(threads)
     }
 
     /// Runs `work` on this pool until it ends, or the returned future is dropped.
@@ -28,7 +43,7 @@ impl Threads {
         let mut task = JoinSet::new();
         task.spawn_on(
             work,
-            self.0
+            self.runtime
                 .as_ref()
                 .expect("it is there until the drop")
                 .handle(),
@@ -41,8 +56,13 @@ impl Threads {
 
 impl Drop for Threads {
     fn drop(&mut self) {
-        if let Some(runtime) = self.0.take() {
-            runtime.shutdown_background();
+        match self.runtime.take() {
+            // Tokio refuses to wait on a thread that runs tasks.
+            Some(runtime) if self.is_awaited => std::thread::scope(|scope| {
+                scope.spawn(|| runtime.shutdown_timeout(CLEAN_UP_MAX));
+            }),
+            Some(runtime) => runtime.shutdown_background(),
+            None => {}
         }
     }
 }

@@ -53,7 +53,7 @@ pub(crate) fn spawn_network(
             stopping: stopping.clone(),
         };
         driving = Some((
-            Threads::start("addresses")?,
+            Threads::start_awaited("addresses")?,
             AddressDriver::new(driver, router),
         ));
     }

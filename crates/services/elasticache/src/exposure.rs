@@ -83,3 +83,37 @@ fn addresses(cache: &mut Cache) -> Vec<&mut EndpointAddress> {
     all.extend(members.map(|member| &mut member.endpoint));
     all
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, BTreeSet};
+
+    use super::*;
+    use crate::decide::endpoints::{Sights, decide_endpoints};
+    use crate::decide::fixture::{at, cache, memcached};
+
+    #[test]
+    fn every_endpoint_and_engine_is_exposed_and_can_be_moved() {
+        for record in [cache(3), memcached(3)] {
+            let endpoints =
+                decide_endpoints("c", &record, &Sights::new(), &BTreeMap::new(), at(1).ip());
+            let wanted = BTreeSet::from_iter(endpoints.values().map(|it| it.at));
+            let (id, revision) = (String::from("c"), Default::default());
+            let mut stored = Stored {
+                id,
+                revision,
+                record,
+            };
+            let exposure = of_cache(&stored, &Mirror::default());
+            assert_eq!(
+                BTreeSet::from_iter(exposure.endpoints.iter().map(|it| it.at)),
+                wanted
+            );
+            assert_eq!(exposure.servers, [1, 2, 3].map(at));
+            assert_eq!(
+                BTreeSet::from_iter(addresses(&mut stored.record).into_iter().map(|it| *it)),
+                wanted
+            );
+        }
+    }
+}

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ipnet::IpNet;
 
-use quorate_control::{CatalogError, EndpointAddress, Exposure, Mirror, View, key_of};
+use quorate_control::{CatalogError, Endpoint, EndpointAddress, Exposure, Mirror, View, key_of};
 
 use crate::groups::SecurityGroup;
 use crate::hosts::RegionHosts;
@@ -46,7 +46,7 @@ pub struct Admission {
     pub endpoints: BTreeMap<EndpointAddress, Restriction>,
     /// The engines' ports. An open one is listed with `None`.
     servers: BTreeMap<SocketAddr, Option<Restriction>>,
-    /// The restriction of an engine that the catalog does not list; none if no resource can be restricted.
+    /// The restriction of a port that no resource lists; none if no resource can be restricted.
     unlisted: Option<Restriction>,
 }
 
@@ -68,8 +68,20 @@ impl Admission {
             return Ok(Admission::default());
         }
         // Read the groups after the resources, so that one that was defined before a resource named it is found.
+        let endpoints = view.table::<Endpoint>()?;
         let exposures = services.exposures(view)?;
-        Ok(decide_admission(&exposures, &*view.table()?, &hosts))
+        let mut admission = decide_admission(&exposures, &*view.table()?, &hosts);
+        // An endpoint's record may outlast its place in a resource, and must not open then.
+        let exposed = exposures.iter().flat_map(|it| &it.endpoints);
+        let exposed = BTreeSet::from_iter(exposed.map(|it| it.at));
+        let strays = endpoints
+            .iter()
+            .map(|it| it.record.at)
+            .filter(|at| !exposed.contains(at));
+        admission
+            .endpoints
+            .extend(strays.filter_map(|at| Some((at, admission.unlisted.clone()?))));
+        Ok(admission)
     }
 
     /// The restrictions of the engines' ports at one IP address. `recent` are ports that the catalog may not list: until it does,

@@ -195,3 +195,27 @@ impl NodeReports {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Region, SERVICES, nodes};
+
+    #[tokio::test]
+    async fn an_address_follows_a_primary_only_while_nothing_else_uses_it() {
+        let region = Region::with_pool("10.0.0.128/29").await;
+        for (name, at) in [
+            ("a", "10.0.0.129:1"),
+            ("b", "10.0.0.130:1"),
+            ("c", "10.0.0.131:1"),
+            ("d", "10.0.0.131:2"),
+            ("e", "5432"),
+        ] {
+            region.resource(name, at, |_| {}).await;
+        }
+        let hosts = RegionHosts::read(region.view()).unwrap();
+        let demands = NetworkController::new(SERVICES).demands(region.view(), &hosts);
+        let followed = Vec::from_iter(demands.unwrap().into_values().map(|it| it.nodes));
+        assert_eq!(followed, ["", "a", ""].map(nodes));
+    }
+}

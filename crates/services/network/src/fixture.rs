@@ -65,7 +65,7 @@ impl ExposingService for Resources {
             resource: it.id,
             groups: it.record.groups,
             fallback_groups: it.record.fallback_groups,
-            endpoints: vec![ExposedEndpoint::new(it.record.at, 5432, None)],
+            endpoints: vec![ExposedEndpoint::new(it.record.at, 5432, [node('a')])],
             servers: it.record.servers,
             ..Exposure::default()
         });

@@ -96,11 +96,16 @@ impl RegionHosts {
             let own = settings.get(&node.id).map(|it| it.record.clone());
             Some((node.id.parse().ok()?, (node.record.address, own)))
         });
+        let nodes: BTreeMap<NodeId, _> = nodes.collect();
+        // The gateway of a removed host goes with its node.
+        let counts =
+            |it: &GatewaySettings| it.node.as_ref().is_none_or(|node| nodes.contains_key(node));
         let all = settings.iter().map(|it| &it.record);
-        Ok(RegionHosts {
-            nodes: nodes.collect(),
-            gateways: all.filter(|it| it.gateway.is_some()).cloned().collect(),
-        })
+        let gateways = all
+            .filter(|it| it.gateway.as_ref().is_some_and(counts))
+            .cloned()
+            .collect();
+        Ok(RegionHosts { nodes, gateways })
     }
 
     fn node_settings(&self) -> impl Iterator<Item = &HostSettings> {

@@ -153,3 +153,38 @@ fn cluster_addresses(cluster: &mut Cluster) -> Vec<&mut EndpointAddress> {
     all.extend(cluster.pending.other_endpoints.values_mut());
     all
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::clusters::{fixture, records};
+
+    #[test]
+    fn every_endpoint_of_a_cluster_is_exposed_and_can_be_moved_and_the_first_follows_the_writer() {
+        let record = fixture::cluster(3);
+        let wanted = BTreeSet::from_iter(records::endpoints("c", &record).values().map(|it| it.at));
+        let (id, revision) = (String::from("c"), Default::default());
+        let mut stored = Stored {
+            id,
+            revision,
+            record,
+        };
+        let exposure = of_cluster(&stored);
+        assert_eq!(
+            BTreeSet::from_iter(exposure.endpoints.iter().map(|it| it.at)),
+            wanted
+        );
+        let writer = stored.record.writer_member().unwrap();
+        assert_eq!(exposure.endpoints[0].nodes.first(), writer.node.as_ref());
+        assert_eq!(
+            BTreeSet::from_iter(
+                cluster_addresses(&mut stored.record)
+                    .into_iter()
+                    .map(|it| *it)
+            ),
+            wanted
+        );
+    }
+}

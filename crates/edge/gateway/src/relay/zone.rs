@@ -108,3 +108,27 @@ pub(crate) fn name_server(region: &RegionName, address: IpAddr) -> String {
         NAME_DOMAINS[0]
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_leads_to_a_servers_gateway_and_else_to_this_one() {
+        let [node, gateway] =
+            [0, 1].map(|network| move |host| IpAddr::from([10, network, 0, host]));
+        let names = RegionNames {
+            gateways: (1..=3).map(|host| (node(host), gateway(host))).collect(),
+            ..RegionNames::default()
+        };
+        for (servers, wanted) in [(&[][..], 1), (&[2], 2), (&[2, 1], 1), (&[4], 1)] {
+            let servers =
+                Vec::from_iter(servers.iter().map(|it| SocketAddr::new(node(*it), 20_000)));
+            let host = names.host(5432.into(), &servers, gateway(1));
+            assert_eq!(
+                (host.address, host.may_change, host.is_certain),
+                (gateway(wanted), true, false)
+            );
+        }
+    }
+}

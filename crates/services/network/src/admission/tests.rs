@@ -50,7 +50,9 @@ async fn only_defined_groups_bind_and_the_regions_hosts_always_pass() {
 async fn one_hosts_setting_closes_resources_without_a_group() {
     let region = Region::with_pool("").await;
     region.resource("shop", "5432", |_| {}).await;
+    region.endpoint("stray", "5433").await;
     region.settings('b', "", true).await;
+    assert_eq!(at_endpoint(&region, "5433"), ["10.0.0.2"]);
     assert_eq!(at_endpoint(&region, "5432"), ["10.0.0.2"]);
 }
 

@@ -75,7 +75,7 @@ impl Plan {
         }
     }
 
-    /// Gives an opened copy the logins and the encryption of its cache. A token is known only by its hash, so no request could.
+    /// Gives an opened copy the logins, security groups and encryption of its cache. A token is known only by its hash, so no request could.
     async fn inherit_protection(&mut self, context: &Context<'_>) -> Result<()> {
         let source = match &self.restore_from {
             Some(name) => context.read::<Snapshot>(name).await?,
@@ -90,6 +90,9 @@ impl Plan {
         let (own, source) = (&mut self.settings, source.settings);
         if own.auth == Auth::None {
             own.auth = source.auth;
+        }
+        if own.security_groups.is_empty() {
+            own.security_groups = source.security_groups;
         }
         if !own.transit_encryption {
             (own.transit_encryption, own.allows_plain) =
