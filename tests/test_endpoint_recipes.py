@@ -1,6 +1,5 @@
 """The manual's recipes for hosts whose addresses cannot float: delegated zones, and HAProxy."""
 
-
 import pytest
 
 from harness import faults

@@ -14,13 +14,13 @@ const ORDER: &[(&str, &str)] = &[
     ("data-api", "refusal directory request placeholders records session mysql postgres sessions service"),
     ("delivery", "filter model feed batch function kinesis logs notifications region api"),
     ("dynamodb", "model messages routing throttle ledger survey backups global controller host recovery api"),
-    ("elasticache", "model offerings events decide simulated controller agent recovery api"),
+    ("elasticache", "model offerings events decide simulated controller agent exposure recovery api"),
     ("fis", "world region offerings verdict alarms template experiment targets run api"),
     ("iam", "error model managed account session directory short_way gate api"),
     ("kms", "access key names lock needs ciphertext controller api"),
     ("proxies", "site accounts routes host health metrics running region"),
     ("insights", "statement load query store region contributors copy sessions sampler findings api"),
-    ("rds", "offerings model events logs packs effective withheld parameters decide clusters monitored proxies blue_green global secrets regions controller agent recovery older_copies api"),
+    ("rds", "offerings model events logs packs effective withheld parameters decide clusters monitored proxies blue_green global secrets regions controller agent exposure recovery older_copies api"),
     ("secrets", "schedule managed databases api controller"),
 ];
 
