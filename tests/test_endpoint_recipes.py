@@ -1,9 +1,12 @@
 """The manual's recipes for hosts whose addresses cannot float: delegated zones, and HAProxy."""
 
+import socket
+
 import pytest
 
 from harness import faults
 from harness.aws import Rds
+from harness.caches import Caches
 from harness.database import Database
 from harness.host_region import HOSTS
 from harness.ledger import Ledger
@@ -20,6 +23,20 @@ pytestmark = [
 ]
 
 
+def assert_discovered_by_name(region):
+    caches = Caches(region)
+    caches.api.create_cache_cluster(
+        CacheClusterId="pages", Engine="memcached", CacheNodeType="cache.t3.micro", NumCacheNodes=2
+    )
+    cluster = caches.wait_cluster("pages")
+    main = cluster["ConfigurationEndpoint"]
+    with socket.create_connection((resolve(region, main["Address"]), main["Port"]), 10) as connection:
+        connection.sendall(b"config get cluster\r\n")
+        lines = connection.makefile()
+        _header, _version, nodes = (lines.readline() for _ in range(3))
+    assert nodes.split() == ["{Address}||{Port}".format(**node["Endpoint"]) for node in cluster["CacheNodes"]]
+
+
 def test_a_delegated_name_leads_to_the_primarys_host_through_any_loss():
     with network_region(recipe("Names")[0]) as region, unbound(region):
         assert region.warnings() == ""
@@ -32,6 +49,7 @@ def test_a_delegated_name_leads_to_the_primarys_host_through_any_loss():
             assert orders.one("select pg_is_in_recovery()", hostaddr=resolve(region, orders.host)) is False
             until(lambda: resolve(region, "api.us-east-1.rds.internal") in {*HOSTS} - region.lost, 30, "the API's too")
 
+        assert_discovered_by_name(region)
         region.wait_whole()
         wait_for_primary()
         old = region.primary_host("orders")
@@ -46,7 +64,7 @@ def test_a_delegated_name_leads_to_the_primarys_host_through_any_loss():
         old = region.primary_host("orders")
         region.lost = {old}
         region.drop(old, f"ip saddr {{ {', '.join(HOSTS)} }}")
-        until(lambda: "503" in region.hosts.run(CLIENT, f"curl -si {old}:4566/health"), 30, "it knows of its state")
+        until(lambda: "503" in region.hosts.run(CLIENT, f"curl -si {old}:4566/health"), 8, "it knows of its state")
         wait_for_primary()
         holds(lambda: resolve(region, orders.host) != old, 8, "the name stays away from the host that is cut off")
 

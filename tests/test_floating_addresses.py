@@ -2,6 +2,8 @@
 
 import contextlib
 import ipaddress
+import select
+import shutil
 import socket
 import ssl
 import subprocess
@@ -31,10 +33,11 @@ from harness.host_losses import (
     stopped,
     unplugged,
 )
-from harness.host_region import HOSTS
+from harness.host_region import DATA, HOSTS
 from harness.installed import is_direct
 from harness.items import dynamodb, make_table
-from harness.network import POOL, STRANGER, network_region, watch_holders
+from harness.network import POOL, STRANGER, holders, network_region, watch_holders
+from harness.page import CLIENT, NODES
 from harness.poll import holds, until
 
 pytestmark = [
@@ -172,6 +175,47 @@ def test_a_client_that_connects_to_a_holder_which_is_already_lost_is_woken(regio
         late.settimeout(RESUMED_S)
         with late, pytest.raises(ConnectionResetError):
             late.recv(1)
+
+
+def test_a_client_behind_a_stateful_firewall_is_woken(region, orders):
+    region.drop(CLIENT, "ct state invalid")
+    try:
+        waiting = WaitingClient(orders)
+        with lost(region, unplugged, region.primary_host("orders")):
+            assert waiting.is_woken()
+    finally:
+        region.drop(CLIENT)
+
+
+def test_a_multi_az_clusters_reader_endpoint_leaves_a_silent_reader(region):
+    clusters = Clusters(region)
+    clusters.ENGINE = "postgres"
+    clusters.create("books", members=0, DBClusterInstanceClass="db.m5d.large", AllocatedStorage=100, StorageType="gp3")
+    region.wait_whole()
+    reader = clusters.database("books", reader=True)
+    readers = {NODES[clusters.zone(instance)] for instance in clusters.readers("books")}
+    (holder,) = until(lambda: readers & {*holders(region.hosts, reader.host)}, 30, "a reader's host has the address")
+    (silent,) = readers - {holder}
+
+    def relayed_session():
+        session = psycopg.connect(**plain(reader), autocommit=True)
+        return session.execute("select host(inet_server_addr())").fetchone() == (silent,) and session
+
+    session = until(relayed_session, 30, "a session reaches the other reader")
+    with lost(region, unplugged, silent):
+        assert select.select([session.fileno()], [], [], RESUMED_S)[0]
+        assert {reader.one("select host(inet_server_addr())") for _ in range(4)} == {holder}
+
+
+def test_a_rehearsed_restore_does_not_share_the_originals_addresses(region, orders):
+    shutil.copy(region.data(HOSTS[0]) / "archive.key", region.key)
+    hosts = f"{STRANGER} 10.0.2.8 10.0.3.8"
+    config = region.folder / "rehearsal.toml"
+    config.write_text(f'floating_addresses = ["{POOL}"]\n{region.config.read_text()}')
+    command = f"! timeout 30 quorate restore --key {region.key} --config {config} --hosts {hosts} {DATA} 2>&1"
+    refusal = region.hosts.run(STRANGER, command)
+    assert "the original region may still run" in refusal
+    assert "Nothing was changed" in refusal
 
 
 def test_a_stopped_host_leaves_nothing_in_its_kernel(region):

@@ -65,15 +65,14 @@ def test_an_endpoint_is_the_same_at_each_gateway_and_outlives_the_first_host(hos
     region.quorate("wait")
     made = Rds(region).create("orders", MultiAZ=True)
     for address in ALL:
-        assert Rds(on(hosts, address)).describe("orders")["Endpoint"] == made["Endpoint"] | {"Address": NAME}
+        assert Rds(on(hosts, address)).describe("orders")["Endpoint"] == made["Endpoint"]
         assert "PROBLEM" not in on(hosts, address).quorate("doctor")
         # Only the first host has the authority's key.
         trusting = ssl.create_default_context(cafile=region.ca_file())
         with trusting.wrap_socket(socket.create_connection((address, 4566), 30), server_hostname=NAME) as api:
             assert ("IP Address", address) in api.getpeercert()["subjectAltName"]
     orders = Database(region, made)
-    # In place of DNS.
-    orders.parameters |= {"host": ",".join([NAME] * 3), "hostaddr": ",".join(ALL)}
+    assert orders.host not in {NAME, *ALL}
     faults.wait_in_sync(region, "orders")
     with Ledger(orders) as ledger:
         hosts.kill(FIRST)

@@ -86,6 +86,7 @@ pub(crate) fn spawn_controllers(
     let caches = CacheController::new(quorate_elasticache::controller::ControllerConfig {
         replace_after_ms: config.cache_replace_after_ms,
         endpoint_address: config.endpoint_address,
+        delegated_region: config.delegated_dns_port.map(|_| owner.region.clone()),
     });
     tasks.spawn(run_controller(replica.clone(), caches));
     tasks.spawn(forget_old_events::<quorate_elasticache::model::Event>(

@@ -8,32 +8,53 @@ use tokio::time::{Instant, sleep, timeout};
 use quorate_gateway::front_door::Switch;
 use quorate_installation::reach::GatewayRegion;
 
-const CHECK_EVERY: Duration = Duration::from_secs(2);
-const ANSWER_WAIT: Duration = Duration::from_secs(4);
-/// Longer than an election, in which no gateway is better than another.
-const CUT_OFF_AFTER: Duration = Duration::from_secs(10);
+/// The intervals of the check.
+pub(crate) struct ReachTiming {
+    check_every: Duration,
+    answer_wait: Duration,
+    /// Longer than an election, in which no gateway is better than another.
+    cut_off_after: Duration,
+}
+
+impl ReachTiming {
+    pub(crate) const USUAL: ReachTiming = ReachTiming {
+        check_every: Duration::from_secs(2),
+        answer_wait: Duration::from_secs(4),
+        cut_off_after: Duration::from_secs(10),
+    };
+    /// A gateway that answers for delegated zones sends clients to a former primary until it knows that it is cut off.
+    pub(crate) const OF_NAME_SERVER: ReachTiming = ReachTiming {
+        check_every: Duration::from_millis(250),
+        answer_wait: Duration::from_secs(3),
+        cut_off_after: Duration::from_secs(3),
+    };
+}
 
 /// Runs until the future is dropped.
-pub(crate) async fn watch_reach(regions: Vec<GatewayRegion>, switch: Arc<Switch>) {
+pub(crate) async fn watch_reach(
+    regions: Vec<GatewayRegion>,
+    switch: Arc<Switch>,
+    timing: ReachTiming,
+) {
     let mut failing_since = None;
     loop {
         let asked_at = Instant::now();
-        failing_since = if reaches_any(&regions).await {
+        failing_since = if reaches_any(&regions, timing.answer_wait).await {
             None
         } else {
             failing_since.or(Some(asked_at))
         };
         switch.set_cut_off(
-            failing_since.is_some_and(|since: Instant| since.elapsed() >= CUT_OFF_AFTER),
+            failing_since.is_some_and(|since: Instant| since.elapsed() >= timing.cut_off_after),
         );
-        sleep(CHECK_EVERY).await;
+        sleep(timing.check_every).await;
     }
 }
 
-async fn reaches_any(regions: &[GatewayRegion]) -> bool {
+async fn reaches_any(regions: &[GatewayRegion], wait: Duration) -> bool {
     for region in regions {
         let catalog = region.remote.catalog();
-        if let Ok(Ok(_)) = timeout(ANSWER_WAIT, catalog.current_view()).await {
+        if let Ok(Ok(_)) = timeout(wait, catalog.current_view()).await {
             return true;
         }
     }

@@ -202,9 +202,18 @@ fn discovery(kind: Icmpv6Type, from: (Mac, Ipv6Addr), to: (Mac, Ipv6Addr), body:
     bytes
 }
 
+/// The flags of a tickle.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TickleKind {
+    /// Any TCP answers it. A stateful firewall or a NAT drops it.
+    Ack,
+    /// Linux's connection tracking lets it pass, and a TCP that follows RFC 5961 answers it.
+    SynAck,
+}
+
 /// An IP packet with an ACK that fits no window. The client replies with its true sequence numbers, and our kernel, which lacks the
 /// connection, resets it with those. A client that is still connecting repeats its SYN at once. None for mixed families.
-pub(crate) fn tickle(server: SocketAddr, client: SocketAddr) -> Option<Vec<u8>> {
+pub(crate) fn tickle(server: SocketAddr, client: SocketAddr, kind: TickleKind) -> Option<Vec<u8>> {
     let builder = match (server.ip(), client.ip()) {
         (IpAddr::V4(from), IpAddr::V4(to)) => {
             PacketBuilder::ipv4(from.octets(), to.octets(), TICKLE_HOPS)
@@ -218,6 +227,10 @@ pub(crate) fn tickle(server: SocketAddr, client: SocketAddr) -> Option<Vec<u8>> 
     let builder = builder
         .tcp(server.port(), client.port(), 0, TICKLE_WINDOW)
         .ack(0);
+    let builder = match kind {
+        TickleKind::Ack => builder,
+        TickleKind::SynAck => builder.syn(),
+    };
     builder.write(&mut bytes, &[]).expect(FITS);
     Some(bytes)
 }

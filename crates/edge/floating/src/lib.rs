@@ -21,4 +21,4 @@ mod tenure;
 mod tickles;
 
 pub use driver::{AddressDriver, AddressDriverConfig};
-pub use probe::{check_host, find_occupied};
+pub use probe::{check_host, find_answering, find_occupied};

@@ -44,6 +44,20 @@ pub(crate) async fn probe(addresses: &[IpAddr]) -> io::Result<BTreeSet<IpAddr>> 
     Ok(occupied)
 }
 
+/// Those of the addresses at which a machine on one of this host's links answers.
+///
+/// # Errors
+/// The links cannot be read, or the process may not open packet sockets.
+pub async fn find_answering(addresses: &BTreeSet<IpAddr>) -> io::Result<BTreeSet<IpAddr>> {
+    let links = Links::read()?;
+    let is_near = |it: &IpAddr| links.of(*it).is_some_and(|link| link.is_running);
+    let near = Vec::from_iter(addresses.iter().copied().filter(is_near));
+    if near.is_empty() {
+        return Ok(BTreeSet::new());
+    }
+    probe(&near).await
+}
+
 /// Lets the region's other processes probe through this node.
 pub(crate) fn route(router: &mut Router) {
     router.on(METHOD, |_, addresses: Vec<IpAddr>| async move {

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::connections::{ConnectionList, ConnectionTable, Flow};
-use crate::frames::{self, Frame};
+use crate::frames::{self, Frame, TickleKind};
 use crate::peers::list_connections;
 use crate::sockets::FrameSocket;
 
@@ -158,7 +158,8 @@ pub(crate) async fn tickle_own_clients(address: IpAddr) {
 async fn tickle_for_long(address: IpAddr, flows: Arc<[Flow]>) {
     for round in 0..TICKLE_ROUNDS {
         let flows = flows.clone();
-        let sent = tokio::task::spawn_blocking(move || tickle_once(address, &flows)).await;
+        let kind = [TickleKind::Ack, TickleKind::SynAck][round as usize % 2];
+        let sent = tokio::task::spawn_blocking(move || tickle_once(address, &flows, kind)).await;
         if let Err(error) = sent.map_err(io::Error::other).flatten() {
             tracing::debug!(%address, %error, "a client was not tickled");
         }
@@ -167,14 +168,14 @@ async fn tickle_for_long(address: IpAddr, flows: Arc<[Flow]>) {
 }
 
 /// Tickles every client, and returns the last error.
-fn tickle_once(address: IpAddr, flows: &[Flow]) -> io::Result<()> {
+fn tickle_once(address: IpAddr, flows: &[Flow], kind: TickleKind) -> io::Result<()> {
     let domain = Domain::for_address(SocketAddr::new(address, 0));
     let socket = Socket::new(domain, Type::RAW, Some(Protocol::from(libc::IPPROTO_RAW)))?;
     // Packets for a client that is gone wait for its hardware address, and must not hold up the others for long.
     socket.set_write_timeout(Some(TICKLE_PAUSE))?;
     let mut outcome = Ok(());
     for (port, client) in flows {
-        if let Some(packet) = frames::tickle(SocketAddr::new(address, *port), *client)
+        if let Some(packet) = frames::tickle(SocketAddr::new(address, *port), *client, kind)
             && let Err(error) = socket.send_to(&packet, &SocketAddr::new(client.ip(), 0).into())
         {
             outcome = Err(error);

@@ -14,6 +14,7 @@ use quorate_archive::Archive;
 use quorate_base::{NodeId, RegionName, UnixMillis};
 use quorate_cipher::{Cipher, Key};
 use quorate_control::{AwaitedNodes, DIRECTORY_ID, Draft, Endpoint, NodeRecord};
+use quorate_floating::find_answering;
 use quorate_installation::config::Config;
 use quorate_installation::data_key::RootKeys;
 use quorate_installation::host::map_hosts;
@@ -23,7 +24,7 @@ use quorate_installation::reach::voters;
 use quorate_installation::region_setup::{
     local_node, make_open_folder, make_own_folder, parse_node, save_map,
 };
-use quorate_network::return_foreign_endpoints;
+use quorate_network::{ApiAddress, return_foreign_endpoints};
 use quorate_region::{Directory, PeerRole, RegionMap, write_secret};
 
 use crate::copy::{CatalogCopy, choose_histories};
@@ -98,6 +99,27 @@ fn reset_endpoints(
     );
     let moves = return_foreign_endpoints(catalog, EXPOSING_SERVICES, kept, first..=last)?;
     Ok(moves.into_iter().map(|it| it.resource).collect())
+}
+
+/// Refuses a catalog whose floating addresses are still in use. The restored region would take one at the original's next failover,
+/// and with it the original's clients.
+async fn ensure_addresses_are_free(catalog: &Draft, config: &Config) -> anyhow::Result<()> {
+    const REMEDY: &str = "Stop the original, or give the restored region other floating_addresses";
+    let pool = config.floating_pool();
+    let of_endpoints = catalog.list::<Endpoint>()?.into_iter();
+    let api: Option<ApiAddress> = catalog.read(ApiAddress::ID)?;
+    let used = (of_endpoints.filter_map(|it| it.record.at.host))
+        .chain(api.map(|it| it.0))
+        .filter(|it| pool.contains(it));
+    let answering = find_answering(&used.collect()).await.map_err(|why| {
+        anyhow!("it cannot be checked that the floating addresses are free ({why}). Run this as root, or with CAP_NET_RAW")
+    })?;
+    match answering.first() {
+        Some(address) => bail!(
+            "the original region may still run: a machine answers at its address {address}. {REMEDY}"
+        ),
+        None => Ok(()),
+    }
 }
 
 fn note_of(layout: &Layout, region: &RegionName) -> PathBuf {
@@ -203,7 +225,9 @@ async fn plan_all(
     let mut plans = Vec::new();
     let mut damage = Vec::new();
     for (ordinal, copy) in (0..).zip(choose_histories(copies, &options.histories)?) {
-        plans.push(Plan::of(&copy, ordinal, options)?);
+        let plan = Plan::of(&copy, ordinal, options)?;
+        ensure_addresses_are_free(&plan.catalog, &options.config).await?;
+        plans.push(plan);
     }
     for resource in plans.iter().flat_map(|plan| &plan.restoration.resources) {
         if let Some(service) = resource.service().filter(|_| !options.despite_damage)

@@ -18,7 +18,7 @@ use crate::cli::{GatewayArgs, NodeArgs};
 use crate::gateway::{ApiListener, Gateway};
 use crate::node;
 use crate::priority;
-use crate::reach::watch_reach;
+use crate::reach::{ReachTiming, watch_reach};
 use crate::shutdown;
 use crate::table::say;
 use crate::up::store_key;
@@ -162,7 +162,11 @@ pub(super) async fn run_gateway(
             .await;
     }
     listener.switch.set_ready();
-    let reach = watch_reach(regions, listener.switch.clone());
+    let timing = match config.delegated_dns_port {
+        Some(_) => ReachTiming::OF_NAME_SERVER,
+        None => ReachTiming::USUAL,
+    };
+    let reach = watch_reach(regions, listener.switch.clone(), timing);
     tokio::spawn(stop.run_until_cancelled_owned(reach));
     say(&format!(
         "gateway runs. API: http://{}",

@@ -69,6 +69,9 @@ pub struct ClusterConfiguration {
     pub version: u64,
     /// Where clients reach each node.
     pub nodes: Vec<SocketAddr>,
+    /// The DNS name of each of `nodes`, where names are delegated. Clients must use those, since an address is then one host's.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub names: Vec<String>,
 }
 
 impl Record for Endpoint {

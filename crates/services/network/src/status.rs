@@ -142,6 +142,14 @@ impl NetworkStatus {
         Ok(status)
     }
 
+    /// Whether a resource names security groups, and nobody has defined any of them.
+    #[must_use]
+    pub fn has_only_undefined_groups(&self, resource: &str) -> bool {
+        let groups = self.security_groups.iter();
+        let named = Vec::from_iter(groups.filter(|it| it.resources.contains(resource)));
+        !named.is_empty() && named.iter().all(|it| it.sources.is_none())
+    }
+
     fn read_addresses(
         &mut self,
         view: &View,

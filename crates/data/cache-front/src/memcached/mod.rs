@@ -23,4 +23,6 @@ pub struct Nodes {
     pub version: u64,
     /// Where clients reach each node.
     pub addresses: Vec<std::net::SocketAddr>,
+    /// The DNS name of each node, if clients are to use that instead of its IP address.
+    pub names: Vec<String>,
 }

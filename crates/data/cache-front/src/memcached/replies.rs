@@ -106,8 +106,12 @@ impl Replies {
 /// Writes the auto discovery reply: the version, a line break, `host|address|port` of each with spaces between, a line break.
 fn write_config(out: &mut Vec<u8>, head: &str, cluster: Option<&Nodes>) {
     if let Some(cluster) = cluster {
-        let node = |at: &std::net::SocketAddr| format!("{0}|{0}|{1}", at.ip(), at.port());
-        let nodes: Vec<String> = cluster.addresses.iter().map(node).collect();
+        let node = |(index, at): (usize, &std::net::SocketAddr)| match cluster.names.get(index) {
+            // Clients prefer the address if there is one.
+            Some(name) => format!("{name}||{}", at.port()),
+            None => format!("{0}|{0}|{1}", at.ip(), at.port()),
+        };
+        let nodes: Vec<String> = cluster.addresses.iter().enumerate().map(node).collect();
         let body = format!("{}\n{}\n", cluster.version, nodes.join(" "));
         let answer = format!("{head} 0 {}\r\n{body}\r\n", body.len());
         out.extend_from_slice(answer.as_bytes());
@@ -127,6 +131,7 @@ mod tests {
                 "127.0.0.1:7001".parse().unwrap(),
                 "127.0.0.1:7002".parse().unwrap(),
             ],
+            names: Vec::new(),
         };
         let input =
             b"VALUE a 0 6\r\nMN\r\nxy\r\nEND\r\nMN\r\nSTORED\r\nMN\r\nMN\r\nVA 4 t0\r\nMN\r\n\r\n";

@@ -83,6 +83,7 @@ async fn carry_inner(
                 line.slot.cluster().map(|cluster| Nodes {
                     version: cluster.version,
                     addresses: cluster.nodes,
+                    names: cluster.names,
                 })
             };
             return memcached::carry(client, backend, nodes, counts).await;

@@ -453,6 +453,7 @@ async fn a_configuration_endpoint_lists_the_nodes_and_relays_other_commands() {
             cluster: Some(ClusterConfiguration {
                 version,
                 nodes: vec![at],
+                names: Vec::new(),
             }),
             draining: Vec::new(),
             direct: false,

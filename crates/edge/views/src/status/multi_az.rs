@@ -42,13 +42,14 @@ pub(super) fn named(stored: &Stored<Instance>, row: ResourceStatus) -> ResourceS
     };
     let topology = &instance.topology;
     let state = topology.members.get(node).map(|member| member.state);
+    let is_silent = form.is_some_and(|form| form.silent.contains(node));
     ResourceStatus {
         id: its.id.clone(),
         role: match topology.role_of(node) {
             Some(Role::Primary) => "writer",
             _ => "reader",
         },
-        in_sync: row.in_sync && state == Some(MemberState::Running),
+        in_sync: row.in_sync && state == Some(MemberState::Running) && !is_silent,
         endpoint_port: its.endpoint.port,
         endpoint_host: its.endpoint.host,
         ..row

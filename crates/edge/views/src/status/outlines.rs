@@ -8,6 +8,7 @@ use quorate_base::RegionName;
 use quorate_control::{EndpointAddress, Stored};
 use quorate_elasticache::api::members::{SERVERLESS, table_of};
 use quorate_elasticache::model::{Cache, CacheKind};
+use quorate_network::NetworkStatus;
 use quorate_rds::api::deployment_status;
 use quorate_rds::api::members::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS};
 use quorate_rds::blue_green::Deployment;
@@ -39,6 +40,23 @@ pub struct Outline {
     pub(super) without_effect: BTreeSet<String>,
     #[serde(skip)]
     pub(super) deliveries: Deliveries,
+}
+
+impl Outline {
+    /// Counts the resource's security groups among its settings without effect, if none of them is defined.
+    pub(super) fn with_undefined_groups(mut self, network: &NetworkStatus) -> Outline {
+        let (kind, member) = match self.kind {
+            "serverless-cache" | "replication-group" | "cache-cluster" | "memcached" => {
+                ("cache", "SecurityGroupIds")
+            }
+            "aurora" | "multi-az-cluster" => ("cluster", "VpcSecurityGroupIds"),
+            other => (other, "VpcSecurityGroupIds"),
+        };
+        if network.has_only_undefined_groups(&format!("{kind}/{}", self.id)) {
+            self.without_effect.insert(member.to_owned());
+        }
+        self
+    }
 }
 
 /// For each resource that has any, the settings that are stored but have no effect.

@@ -161,6 +161,7 @@ pub async fn region_status(
         None => Vec::new(),
     };
     let session = |node: &NodeId| sessions.sessions.iter().find(|s| s.node == *node);
+    let network = NetworkStatus::read(view, &sessions, EXPOSING_SERVICES)?;
     let outlines: Vec<Outline> = (instances.iter().map(outlines::of_instance))
         .chain(clusters.iter().map(outlines::of_cluster))
         .chain(proxies.iter().map(outlines::of_proxy))
@@ -171,6 +172,7 @@ pub async fn region_status(
                 .filter_map(|it| outlines::of_global(&it.record, region)),
         )
         .chain(caches.iter().map(outlines::of_cache))
+        .map(|outline| outline.with_undefined_groups(&network))
         .collect();
     Ok(RegionStatus {
         region: region.clone(),
@@ -208,7 +210,7 @@ pub async fn region_status(
             .filter_map(|stored| caches::sentinel(stored, &session))
             .collect(),
         tables,
-        network: NetworkStatus::read(view, &sessions, EXPOSING_SERVICES)?,
+        network,
     })
 }
 

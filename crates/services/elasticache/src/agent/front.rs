@@ -152,6 +152,7 @@ impl Member {
             nodes: cluster.map(|cluster| Nodes {
                 version: cluster.version,
                 addresses: cluster.nodes,
+                names: cluster.names,
             }),
         })
     }

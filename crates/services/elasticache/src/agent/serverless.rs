@@ -43,6 +43,7 @@ impl Member {
                 .clone()
                 // The name leads to the gateways' shared addresses, which a moved endpoint has left.
                 .filter(|_| cache.endpoint.host.is_none())
+                .or_else(|| reported?.names.first().cloned())
                 .unwrap_or_else(|| main.ip().to_string()),
             ports: [
                 cache.endpoint.port,

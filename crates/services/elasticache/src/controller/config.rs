@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use quorate_base::RegionName;
+
 /// The controller's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerConfig {
@@ -9,4 +11,6 @@ pub struct ControllerConfig {
     pub replace_after_ms: u64,
     /// The IP address on which gateways serve cache endpoints. Memcached's auto discovery gives it to clients.
     pub endpoint_address: IpAddr,
+    /// The region, if its DNS zones are delegated to the gateways. Clients then get names in place of that address.
+    pub delegated_region: Option<RegionName>,
 }

@@ -4,7 +4,7 @@ use quorate_control::{Plan, Stored, Txn};
 
 use crate::controller::plan::is_endpoint_of;
 use crate::controller::world::World;
-use crate::decide::endpoints::decide_endpoints;
+use crate::decide::endpoints::{decide_endpoints, name_nodes};
 use crate::model::Cache;
 
 /// Writes the endpoint records that are not as they should be, and removes those of members that are gone.
@@ -34,7 +34,10 @@ pub(crate) fn plan_endpoints(world: &World, stored: &Stored<Cache>) -> Option<Pl
         .map(|(id, endpoint)| ((*id).clone(), endpoint.record.clone()))
         .collect();
     let gateway = world.config.endpoint_address;
-    let wanted = decide_endpoints(&stored.id, cache, &world.sights(cache), &present, gateway);
+    let mut wanted = decide_endpoints(&stored.id, cache, &world.sights(cache), &present, gateway);
+    if let Some(region) = &world.config.delegated_region {
+        name_nodes(&mut wanted, region, gateway);
+    }
     let mut txn = Txn::new().require(stored);
     let mut changed = Vec::new();
     for (id, endpoint) in &wanted {

@@ -8,8 +8,10 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-use quorate_base::Epoch;
-use quorate_control::{ClusterConfiguration, Endpoint, EndpointAddress, EndpointProtocol};
+use quorate_base::{Epoch, RegionName};
+use quorate_control::{
+    ClusterConfiguration, Endpoint, EndpointAddress, EndpointProtocol, endpoint_name,
+};
 
 use crate::model::{
     Cache, CacheKind, Desired, EngineState, Member, MemberNumber, MemberReport, MemberState, Shard,
@@ -141,6 +143,27 @@ pub fn decide_endpoints(
     wanted
 }
 
+/// Adds the nodes' DNS names to what a cache's endpoints tell clients about them.
+pub(crate) fn name_nodes(
+    endpoints: &mut BTreeMap<String, Endpoint>,
+    region: &RegionName,
+    gateway: IpAddr,
+) {
+    let names: BTreeMap<SocketAddr, String> = endpoints
+        .iter()
+        .filter_map(|(id, it)| Some((it.at.on(gateway), endpoint_name(region, id)?)))
+        .collect();
+    for cluster in endpoints.values_mut().filter_map(|it| it.cluster.as_mut()) {
+        let name = |at: &SocketAddr| {
+            names
+                .get(at)
+                .cloned()
+                .unwrap_or_else(|| at.ip().to_string())
+        };
+        cluster.names = cluster.nodes.iter().map(name).collect();
+    }
+}
+
 fn endpoint(at: EndpointAddress, targets: Vec<SocketAddr>, epoch: Epoch) -> Endpoint {
     Endpoint {
         at,
@@ -173,6 +196,7 @@ fn main_endpoint(
             cluster: Some(ClusterConfiguration {
                 version: 1,
                 nodes: vec![at.on(gateway)],
+                names: Vec::new(),
             }),
             ..endpoint(at, writer(cache).into_iter().collect(), epoch)
         };
@@ -273,6 +297,7 @@ fn configuration(
     ClusterConfiguration {
         version: if same { version } else { version + 1 }.max(cache.configuration_version),
         nodes,
+        names: Vec::new(),
     }
 }
 

@@ -257,6 +257,7 @@ async fn control(catalog: Catalog, leases: Vec<(NodeId, Lease)>, stop: Cancellat
     let mut controller = CacheController::new(ControllerConfig {
         replace_after_ms: 60_000,
         endpoint_address: [127, 0, 0, 1].into(),
+        delegated_region: None,
     });
     while !stop.is_cancelled() {
         let session = |(node, lease): &(NodeId, Lease)| Session {

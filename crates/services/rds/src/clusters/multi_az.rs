@@ -69,9 +69,10 @@ fn writer_target(instance: &Instance) -> Option<SocketAddr> {
 
 fn reader_target(instance: &Instance, node: &NodeId) -> Option<SocketAddr> {
     let member = instance.topology.members.get(node)?;
+    let is_silent = instance.cluster.as_ref()?.silent.contains(node);
     member
         .address
-        .filter(|_| member.state == MemberState::Running)
+        .filter(|_| member.state == MemberState::Running && !is_silent)
 }
 
 /// Adds to a transaction the endpoints that differ between two states of a record. Either state may be absent.

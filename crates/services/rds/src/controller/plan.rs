@@ -11,7 +11,7 @@ use crate::controller::departure::plan_departure;
 use crate::controller::modify::plan_modification;
 use crate::controller::patch::plan_patch;
 use crate::controller::rollback::plan_resumption;
-use crate::controller::second::{awaits_exchange, plan_second};
+use crate::controller::second::{awaits_exchange, plan_second, plan_silent_readers};
 use crate::controller::storage::{plan_storage, space_of};
 use crate::controller::succession::plan_succession;
 use crate::controller::trial::plan_trial;
@@ -45,6 +45,7 @@ pub(crate) fn plan_instance(world: &World, stored: &Stored<Instance>) -> Option<
         .or_else(|| plan_promotion(world, stored))
         .or_else(|| plan_departure(world, stored))
         .or_else(|| plan_second(world, stored))
+        .or_else(|| plan_silent_readers(world, stored))
         .or_else(|| plan_standby(world, stored))
         .or_else(|| plan_succession(world, stored))
         .or_else(|| plan_modification(world, stored))

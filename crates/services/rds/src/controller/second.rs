@@ -4,6 +4,8 @@
 //! Commits wait for one standby. If that stops responding, the other takes its place. So the cluster has a promotable member as
 //! long as two zones are up.
 
+use std::collections::BTreeSet;
+
 use quorate_base::{NodeId, ZoneName};
 use quorate_control::{Plan, Stored};
 
@@ -60,6 +62,25 @@ pub(super) fn plan_second(world: &World, stored: &Stored<Instance>) -> Option<Pl
             Some(place(world, stored, second, &node))
         }
     }
+}
+
+/// Plans taking a Multi-AZ DB cluster's lost readers out of its endpoints, and putting back those that have returned.
+pub(super) fn plan_silent_readers(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+    let known = &stored.record.cluster.as_ref()?.silent;
+    let roster = &world.roster;
+    // A new leader of the catalog counts every node as alive at first.
+    let is_silent = |node: &&NodeId| {
+        !roster.is_alive(node) || (known.contains(node) && roster.is_awaited(node))
+    };
+    let readers = stored.record.topology.followers();
+    let silent = BTreeSet::from_iter(readers.filter(is_silent).cloned());
+    if silent == *known {
+        return None;
+    }
+    let what = format!("{} of its readers are silent", silent.len());
+    let mut record = stored.record.clone();
+    record.cluster.as_mut()?.silent = silent;
+    Some(change(world, stored, &record, &[], &what))
 }
 
 /// Whether a Multi-AZ DB cluster's requested failover targets its asynchronous standby. That must first swap roles with the

@@ -4,7 +4,7 @@
 //! instances holds for it: failover, backups, storage, upgrades. Its id there, and those of its snapshots, have a prefix that no
 //! user's name can have: DB clusters and DB instances have separate namespaces.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +27,9 @@ pub struct ClusterForm {
     /// The zone of the reader that a user ordered to restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restart: Option<ZoneName>,
+    /// The readers' nodes whose sessions have ended. No endpoint leads there, whatever state they last recorded.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub silent: BTreeSet<NodeId>,
 }
 
 /// One DB instance of a Multi-AZ DB cluster.

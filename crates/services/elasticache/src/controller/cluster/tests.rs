@@ -131,6 +131,7 @@ impl Region {
         let config = ControllerConfig {
             replace_after_ms: 60_000,
             endpoint_address: IpAddr::V4(Ipv4Addr::LOCALHOST),
+            delegated_region: None,
         };
         let roster = Roster::new(catalog.view(), sessions, BTreeMap::new()).unwrap();
         let world = World::poll(catalog.view(), roster, &config).unwrap();

@@ -139,6 +139,7 @@ impl Region {
         let config = ControllerConfig {
             replace_after_ms: REPLACE_AFTER_MS,
             endpoint_address: IpAddr::V4(Ipv4Addr::LOCALHOST),
+            delegated_region: None,
         };
         let sessions = self.sessions(&stored.record);
         let view = self.catalog.view();

@@ -1,6 +1,6 @@
 //! The DB instances of a Multi-AZ DB cluster, which are created and deleted with the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_control::{Stored, Txn, retry};
 use quorate_wire::xml::Element;
@@ -46,6 +46,7 @@ pub(crate) fn form(
         instances,
         next_writer: None,
         restart: None,
+        silent: BTreeSet::new(),
     })
 }
 
