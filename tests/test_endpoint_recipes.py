@@ -65,6 +65,7 @@ def test_a_delegated_name_leads_to_the_primarys_host_through_any_loss():
         region.lost = {old}
         region.drop(old, f"ip saddr {{ {', '.join(HOSTS)} }}")
         until(lambda: "503" in region.hosts.run(CLIENT, f"curl -si {old}:4566/health"), 8, "it knows of its state")
+        until(lambda: region.primary_host("orders") != old, 30, "another host has the primary")
         wait_for_primary()
         holds(lambda: resolve(region, orders.host) != old, 8, "the name stays away from the host that is cut off")
 

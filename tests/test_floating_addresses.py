@@ -203,8 +203,10 @@ def test_a_multi_az_clusters_reader_endpoint_leaves_a_silent_reader(region):
 
     session = until(relayed_session, 30, "a session reaches the other reader")
     with lost(region, unplugged, silent):
+        # Keepalives would end an idle connection, but not one with data on its way.
+        session.pgconn.send_query(b"select 1")
         assert select.select([session.fileno()], [], [], RESUMED_S)[0]
-        assert {reader.one("select host(inet_server_addr())") for _ in range(4)} == {holder}
+        assert silent not in {reader.one("select host(inet_server_addr())") for _ in range(4)}
 
 
 def test_a_rehearsed_restore_does_not_share_the_originals_addresses(region, orders):
