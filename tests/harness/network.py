@@ -14,7 +14,7 @@ from .namespaces import Hosts
 from .page import CLIENT, NODES
 from .poll import until
 
-STRANGER = "10.0.0.8"
+STRANGER = "10.0.0.66"
 POOL = "10.0.9.0/26"
 # Every host also has an IPv6 address, which ends in its IPv4 address's last two numbers.
 POOL_6 = "fd00::9:0/124"
