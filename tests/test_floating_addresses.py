@@ -194,19 +194,24 @@ def test_a_multi_az_clusters_reader_endpoint_leaves_a_silent_reader(region):
     region.wait_whole()
     reader = clusters.database("books", reader=True)
     readers = {NODES[clusters.zone(instance)] for instance in clusters.readers("books")}
-    (holder,) = until(lambda: readers & {*holders(region.hosts, reader.host)}, 30, "a reader's host has the address")
-    (silent,) = readers - {holder}
 
-    def relayed_session():
+    def session_on(host):
         session = psycopg.connect(**plain(reader), autocommit=True)
-        return session.execute("select host(inet_server_addr())").fetchone() == (silent,) and session
+        server = session.execute("select host(inet_server_addr())").fetchone()[0]
+        return (server == host or holders(region.hosts, server) == [host]) and session
 
-    session = until(relayed_session, 30, "a session reaches the other reader")
-    with lost(region, unplugged, silent):
-        # Keepalives would end an idle connection, but not one with data on its way.
-        session.pgconn.send_query(b"select 1")
-        assert select.select([session.fileno()], [], [], RESUMED_S)[0]
-        assert silent not in {reader.one("select host(inet_server_addr())") for _ in range(4)}
+    def is_in_sync(host):
+        rows = [row for row in region.status()["resources"] if row["id"].startswith("books-")]
+        return any(row["in_sync"] for row in rows if NODES[row["zone"]] == host)
+
+    # Commits wait for one of the two, whose loss is noticed in another way.
+    for silent in sorted(readers):
+        session = until(lambda silent=silent: session_on(silent), 30, "a session reaches the reader")
+        with lost(region, unplugged, silent):
+            # Keepalives would end an idle connection, but not one with data on its way.
+            session.pgconn.send_query(b"select 1")
+            assert select.select([session.fileno()], [], [], RESUMED_S)[0]
+            until(lambda silent=silent: not is_in_sync(silent), RESUMED_S, "status shows the loss")
 
 
 def test_a_rehearsed_restore_does_not_share_the_originals_addresses(region, orders):
