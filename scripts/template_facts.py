@@ -58,9 +58,10 @@ def section(name: str, rows: dict[str, Any]) -> str:
 def main() -> None:
     rows = tomllib.loads("".join(path.read_text() for path in FOLDER.glob("*.toml")))
     types = {kind: rows.get(row.get("like"), {}) | row for kind, row in rows.items() if kind.startswith("AWS::")}
+    bases = [row for kind, row in rows.items() if not kind.startswith("AWS::")]
     session = botocore.session.get_session()
     facts: dict[str, Any] = {"types": {kind: schema(kind) for kind in types}, "operations": {}, "unquoted": {}}
-    for api, operation in set(calls(types, "")):
+    for api, operation in {*calls(types, ""), *calls(bases, "")}:
         shape: Any = session.get_service_model(api).operation_model(operation).input_shape
         facts["operations"][f"{api}:{operation}"] = set(shape.members)
         facts["unquoted"].setdefault(api, set()).update(unquoted("", shape))

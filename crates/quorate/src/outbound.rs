@@ -123,10 +123,14 @@ impl Endpoints for Router {
                 }
                 return self.forwarder.call(name, call).await;
             };
+            let sets_system_tags = actor.sets_system_tags;
             // Spawn the handler, so that dropping the calling job does not cancel it halfway.
             let answer = tokio::spawn(async move {
                 match caller {
                     Some(caller) => gate.call(&caller, &*service, call).await,
+                    None if sets_system_tags => {
+                        quorate_wire::tags::setting_system_tags(service.call(call)).await
+                    }
                     None => service.call(call).await,
                 }
             });

@@ -1,6 +1,6 @@
-//! Computes a CloudFormation change set. It uses `ResourceType::forces_replacement`, as the stack update itself does.
+//! Computes a CloudFormation change set. It uses the types' rules, as the stack update itself does.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -78,6 +78,7 @@ pub fn changes(
 ) -> Result<Vec<Change>> {
     let mut known = BTreeMap::new();
     let mut all = Vec::new();
+    let mut retuned = BTreeSet::new();
     for declared in &template.resources {
         let mut change = Change {
             id: declared.id.clone(),
@@ -102,13 +103,32 @@ pub fn changes(
         let own = ResourceType::named(&old.kind);
         let new = template.preview(&declared.id, &known)?;
         for name in differing(&old.properties, &new) {
-            let replacement = match own.map(|own| own.forces_replacement(name)) {
-                Some(false) => Replacement::False,
-                Some(true) if !is_unknown(&new[name]) => Replacement::True,
+            let replacement = match own {
+                Some(own) if !own.may_replace(name) => Replacement::False,
+                Some(own)
+                    if !is_unknown(&new[name]) && own.replaces(name, &old.properties, &new) =>
+                {
+                    Replacement::True
+                }
+                Some(_) if !is_unknown(&new[name]) => Replacement::False,
                 // Replacement is uncertain if it depends on an unknown value, on a forwarded service, or on a nested template.
                 _ => Replacement::Conditional,
             };
             change.properties.insert(name.to_owned(), replacement);
+        }
+        let group = own.and_then(ResourceType::parameter_group_property);
+        if let Some(group) =
+            group.filter(|_| declared.depends_on.iter().any(|id| retuned.contains(id)))
+        {
+            // New parameters may restart it.
+            change
+                .properties
+                .entry(group.into())
+                .or_insert(Replacement::False);
+            retuned.insert(&declared.id);
+        } else if own.is_some_and(ResourceType::is_parameter_group) && !change.properties.is_empty()
+        {
+            retuned.insert(&declared.id);
         }
         if old.kind == "AWS::CloudFormation::Stack" {
             // A nested stack always counts as changed: the same URL may hold a new template.

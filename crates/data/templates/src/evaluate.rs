@@ -13,6 +13,8 @@ use crate::value::{fields, items, text, weight};
 
 /// The key in a resource's attributes under which the value of `Ref` is stored.
 pub const REF: &str = "Ref";
+/// The marker in every free-text attribute of a skipped resource.
+pub const SKIPPED: &str = "skipped-";
 const UNKNOWN: &str = "Fn::Unknown";
 
 /// A CloudFormation resource's attribute values, by name.
@@ -164,6 +166,12 @@ impl<'a> Evaluator<'a> {
                 {
                     return Ok(result);
                 }
+                // A placeholder is no list, network or ARN that could be taken apart, so its parts are placeholders too.
+                if ["Fn::Select", "Fn::Join", "Fn::Cidr"].contains(&name)
+                    && text(&argument).contains(SKIPPED)
+                {
+                    return Ok(json!(format!("{SKIPPED}value")));
+                }
             }
         }
         bail!("{name} is not a function, or cannot take these arguments.")
@@ -224,7 +232,7 @@ impl<'a> Evaluator<'a> {
                     .unwrap_or_else(unknown)
             }
             // Use a placeholder: the missing resource may be one that SAM's translator would generate.
-            _ if has_untranslated(self.document) => json!(format!("skipped-{resource}")),
+            _ if has_untranslated(self.document) => json!(format!("{SKIPPED}{resource}")),
             _ => bail!("Unresolved resource dependencies [{resource}]"),
         })
     }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::error::{Result, TemplateError, bail};
 use crate::evaluate::{Attributes, Environment, Evaluator, REF, is_unknown};
 use crate::parse::check_bounds;
+use crate::schedule::{add_dependencies_by_name, lane};
 use crate::types::ResourceType;
 use crate::value::{fields, items, text};
 
@@ -62,6 +63,8 @@ pub struct Declared {
     pub kind: String,
     /// The resources that must exist first.
     pub depends_on: BTreeSet<String>,
+    /// Resources with the same lane are deployed one after another.
+    pub(crate) lane: Option<String>,
     /// The names of this resource's attributes that the template reads. `REF`, which stands for the value of `Ref`, is always
     /// included.
     pub attributes: BTreeSet<String>,
@@ -150,10 +153,14 @@ impl<'a> Template<'a> {
         }
         let mut resources = BTreeMap::new();
         let mut references = BTreeSet::new();
+        let mut previews = BTreeMap::new();
         for (id, resource) in fields(&document["Resources"]) {
             let declared = declare(&mut evaluator, document, id, resource)
                 .map_err(|error| error.at(format_args!("Resources/{id}")))?;
-            resources.extend(declared.map(|declared| (id.clone(), declared)));
+            if let Some((declared, properties)) = declared {
+                resources.insert(id.clone(), declared);
+                previews.insert(id.clone(), properties);
+            }
             references.append(&mut evaluator.references);
         }
         outputs(&mut evaluator, document)?;
@@ -170,11 +177,13 @@ impl<'a> Template<'a> {
             }
             resource.attributes.insert(attribute);
         }
+        let mut resources = in_order(resources)?;
+        add_dependencies_by_name(&mut resources, &previews);
         Ok(Template {
             document,
             conditions: evaluator.conditions,
             imports: evaluator.imports,
-            resources: in_order(resources)?,
+            resources,
             environment,
         })
     }
@@ -186,11 +195,7 @@ impl<'a> Template<'a> {
     }
 
     /// Evaluates a resource's properties before deployment. Values that depend on resources not yet created are unknown.
-    pub(crate) fn preview(
-        &self,
-        id: &str,
-        resources: &BTreeMap<String, Attributes>,
-    ) -> Result<Value> {
+    pub fn preview(&self, id: &str, resources: &BTreeMap<String, Attributes>) -> Result<Value> {
         properties(
             &mut self.evaluator(resources),
             &self.document["Resources"][id],
@@ -248,12 +253,13 @@ fn outputs(evaluator: &mut Evaluator<'_>, document: &Value) -> Result<Vec<(Strin
     Ok(all)
 }
 
+/// A resource with a preview of its properties; none if its condition is false.
 fn declare(
     evaluator: &mut Evaluator<'_>,
     document: &Value,
     id: &str,
     resource: &Value,
-) -> Result<Option<Declared>> {
+) -> Result<Option<(Declared, Value)>> {
     if id.starts_with("Fn::") {
         bail!("It needs a Transform.");
     }
@@ -290,14 +296,16 @@ fn declare(
     if !kind.starts_with("AWS::Serverless::") {
         depends_on.extend(evaluator.references.iter().map(|(id, _)| id.clone()));
     }
-    Ok(Some(Declared {
+    let declared = Declared {
         id: id.to_owned(),
+        lane: lane(&kind, resource),
         kind,
         depends_on,
         attributes: [REF.to_owned()].into(),
         on_delete,
         on_replace,
-    }))
+    };
+    Ok(Some((declared, properties)))
 }
 
 fn in_order(mut left: BTreeMap<String, Declared>) -> Result<Vec<Declared>> {

@@ -18,6 +18,14 @@ pub fn is_true(value: &Value) -> bool {
     text(value).eq_ignore_ascii_case("true")
 }
 
+/// Whether a value is empty, false or disabled.
+#[must_use]
+pub fn is_off(value: &Value) -> bool {
+    let is_any =
+        |value, words: &[&str]| words.iter().any(|it| text(value).eq_ignore_ascii_case(it));
+    is_any(value, &["", "false", "[]", "{}"]) || is_any(&value["Enabled"], &["false"])
+}
+
 /// A JSON list's items. Any other value counts as a list of that one value.
 #[must_use]
 pub fn items(value: &Value) -> &[Value] {

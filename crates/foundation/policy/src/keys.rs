@@ -90,6 +90,6 @@ macro_rules! some_keys {
 }
 
 some_keys! {
-    cloudformation { ChangeSetName RoleArn TemplateUrl }
+    cloudformation { ChangeSetName ImportResourceTypes RoleArn StackPolicyUrl TemplateUrl }
     lambda { FunctionArn }
 }

@@ -21,5 +21,6 @@ mod tests;
 pub use denial::{Denial, Layer};
 pub use document::{Kind, Malformed, Policy};
 pub use need::{Delegation, Demand, Depth, Lookup, Need, ServiceRole};
+pub use pattern::is_like;
 pub use permissions::{Circumstances, Named, Permissions, Principal};
 pub use scope::Scope;

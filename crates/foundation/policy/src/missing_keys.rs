@@ -6,11 +6,11 @@ pub(crate) const MISSING: &[(&str, &[&str])] = &[
     ("aws", &[
         "AssumedRoot", "CalledViaAWSMCP", "ChatbotSourceArn", "Ec2InstanceSourcePrivateIPv4", "Ec2InstanceSourceVpc",
         "FederatedProvider", "IsMcpServiceAction", "MultiFactorAuthAge", "PrincipalOrgID", "PrincipalOrgMasterAccountId",
-        "PrincipalOrgPaths", "referer", "ResourceOrgID", "ResourceOrgPaths", "ResourceTag/aws:cloudformation:",
+        "PrincipalOrgPaths", "referer", "ResourceOrgID", "ResourceOrgPaths",
         "SourceOrgID", "SourceOrgPaths", "SourceOwner", "SourceVpc", "SourceVpcArn", "SourceVpce", "ViaAWSMCPService", "VpceAccount", "VpceOrgID",
         "VpceOrgPaths", "VpcSourceIp",
     ]),
-    ("cloudformation", &["DisableValidation", "ImportResourceTypes", "ResourceTypes", "StackPolicyUrl"]),
+    ("cloudformation", &["DisableValidation", "ResourceTypes"]),
     ("cloudwatch", &["HasAccessGrant", "requestInsightRuleLogGroups", "requestManagedResourceARNs", "ResourceArn"]),
     ("dynamodb", &["FisActionId", "FisTargetArns"]),
     ("elasticache", &["IntegrationType"]),

@@ -20,6 +20,12 @@ enum Piece {
 #[derive(Debug, Clone)]
 pub(crate) struct Pattern(Vec<Piece>);
 
+/// Whether a text matches a pattern with the wildcards `*` and `?`.
+#[must_use]
+pub fn is_like(pattern: &str, text: &str) -> bool {
+    glob(&wildcards(pattern), text)
+}
+
 /// Compiles a policy's text to a pattern, by replacing `*` and `?` with their internal wildcard bytes.
 pub(crate) fn wildcards(text: &str) -> Vec<u8> {
     text.bytes()

@@ -12,6 +12,49 @@ const KEY_CHARS_MAX: usize = 128;
 const VALUE_CHARS_MAX: usize = 256;
 pub(crate) const TAGS_MAX: usize = 50;
 
+tokio::task_local! {
+    static SETS_SYSTEM_TAGS: ();
+}
+
+/// Runs the handler of a call in which another service sets its own tags. No client's call can get here.
+pub async fn setting_system_tags<T>(handler: impl Future<Output = T>) -> T {
+    SETS_SYSTEM_TAGS.scope((), handler).await
+}
+
+/// Whether a tag belongs to a service. Such tags count towards no limit, and are not copied.
+#[must_use]
+pub fn is_system_tag(key: &str) -> bool {
+    key.get(..4)
+        .is_some_and(|start| start.eq_ignore_ascii_case("aws:"))
+}
+
+/// Whether the present call must not set or remove the tag.
+#[must_use]
+pub fn is_reserved(key: &str) -> bool {
+    is_system_tag(key) && SETS_SYSTEM_TAGS.try_get().is_err()
+}
+
+/// The tags that a snapshot takes from its resource.
+#[must_use]
+pub fn users_tags(tags: &[Tag]) -> Vec<Tag> {
+    tags.iter()
+        .filter(|tag| !is_system_tag(&tag.key))
+        .cloned()
+        .collect()
+}
+
+/// Reads the `TagKeys` that a request removes.
+///
+/// # Errors
+/// One is a system tag's.
+pub fn read_tag_keys<'p>(params: &Params<'p>) -> Result<Vec<&'p str>, InputError> {
+    let keys = params.list("TagKeys", "member");
+    keys.iter()
+        .filter(|key| is_reserved(key))
+        .try_for_each(|key| check_tag(key, ""))?;
+    Ok(keys)
+}
+
 /// One tag of a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tag {
@@ -58,7 +101,7 @@ pub fn put_tags(tags: &mut Vec<Tag>, added: &[Tag]) {
 /// # Errors
 /// [`InputError::TooManyTags`].
 pub fn check_tag_count(tags: &[Tag]) -> Result<(), InputError> {
-    if tags.len() > TAGS_MAX {
+    if users_tags(tags).len() > TAGS_MAX {
         return Err(InputError::TooManyTags);
     }
     Ok(())
@@ -81,7 +124,7 @@ pub fn check_tag(key: &str, value: &str) -> Result<(), InputError> {
         format!("The tag key {key} is longer than {KEY_CHARS_MAX} characters.")
     } else if value.chars().count() > VALUE_CHARS_MAX {
         format!("The value of tag {key} is longer than {VALUE_CHARS_MAX} characters.")
-    } else if key.to_ascii_lowercase().starts_with("aws:") {
+    } else if is_reserved(key) {
         format!("The tag key {key} begins with aws:, which is reserved.")
     } else if !key.chars().all(allowed) || !value.chars().all(allowed) {
         format!(
@@ -98,7 +141,13 @@ pub fn check_tag(key: &str, value: &str) -> Result<(), InputError> {
 /// # Errors
 /// A sentence that names the bound.
 pub fn check_tag_map(tags: &std::collections::BTreeMap<String, String>) -> Result<(), String> {
-    if tags.len() > TAGS_MAX {
+    if tags
+        .keys()
+        .filter(|key| !key.starts_with("aws:cloudformation:"))
+        .count()
+        > TAGS_MAX
+        || tags.len() > 2 * TAGS_MAX
+    {
         return Err(format!("A resource can have at most {TAGS_MAX} tags."));
     }
     let fits = tags.iter().all(|(key, value)| {

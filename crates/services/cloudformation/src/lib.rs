@@ -1,11 +1,13 @@
-//! CloudFormation: stacks, change sets, and the job that carries them out (`docs/design/services.md`).
+//! CloudFormation: stacks, change sets, and the job that carries them out (`docs/design/stacks.md`).
 //!
 //! Must not know other services' records: it calls their APIs.
 
 mod api;
 mod definition;
+mod drift;
 mod error;
 mod model;
+mod reading;
 mod references;
 mod region;
 mod run;

@@ -5,12 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Record, Stored, Txn, View};
 use quorate_sdk::Actor;
-use quorate_templates::types::{Identity, Step};
+use quorate_templates::types::{Identity, SettingValues, Step};
 use quorate_templates::{Change, Deployed, Output, REF};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 pub(crate) const STACK_TYPE: &str = "AWS::CloudFormation::Stack";
+
+/// The beginning of the reason of a resource that a rollback could not wholly put back.
+pub(crate) const NOT_ROLLED_BACK: &str = "Not rolled back";
+
+/// The identifiers of existing resources that a stack takes over, by their logical ids.
+pub(crate) type Imports = BTreeMap<String, String>;
 
 /// The status of a stack or a resource. `CreateSkipped` is not AWS's.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +46,24 @@ pub(crate) enum Status {
 }
 
 impl Status {
+    /// The status that the API shows. An import is stored as a creation or an update, so that earlier versions can read it.
+    pub(crate) fn shown(self, is_import: bool) -> String {
+        use Status::*;
+        String::from(match self {
+            _ if !is_import => return self.to_string(),
+            CreateInProgress | UpdateInProgress | UpdateCompleteCleanupInProgress => {
+                "IMPORT_IN_PROGRESS"
+            }
+            CreateComplete | UpdateComplete => "IMPORT_COMPLETE",
+            UpdateRollbackInProgress | UpdateRollbackCompleteCleanupInProgress => {
+                "IMPORT_ROLLBACK_IN_PROGRESS"
+            }
+            UpdateRollbackComplete => "IMPORT_ROLLBACK_COMPLETE",
+            UpdateRollbackFailed => "IMPORT_ROLLBACK_FAILED",
+            _ => return self.to_string(),
+        })
+    }
+
     pub(crate) fn is_cleanup(self) -> bool {
         matches!(
             self,
@@ -90,6 +114,17 @@ pub(crate) struct Operation {
     /// Whether a deletion leaves behind what it cannot delete.
     pub(crate) is_forced: bool,
     pub(crate) retains_except_on_create: bool,
+    /// Whether the user has disabled the rollback. A nested stack leaves that to its root, whatever its `on_failure`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_rollback_disabled: bool,
+    /// The stack policy that binds this update.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) policy: Option<String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) imports: Imports,
+    /// Whether a change set of the type `IMPORT` began the operation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_import: bool,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -111,11 +146,23 @@ pub(crate) struct Stack {
     pub(crate) stable_definition: Option<String>,
     pub(crate) outputs: Vec<Output>,
     pub(crate) imports: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) policy: Option<String>,
 }
 
 impl Stack {
     pub(crate) fn id(&self) -> &str {
         self.arn.rsplit('/').next().unwrap_or_default()
+    }
+
+    pub(crate) fn shown_status(&self) -> String {
+        self.status.shown(self.operation.is_import)
+    }
+
+    /// Whether the present update, or its rollback, has changed a resource.
+    pub(crate) fn has_just_updated(&self, resource: &Resource) -> bool {
+        resource.status == Status::UpdateComplete
+            && self.updated_at.is_some_and(|at| resource.changed_at >= at)
     }
 
     pub(crate) fn exports(&self) -> impl Iterator<Item = (&String, &String)> {
@@ -157,14 +204,20 @@ impl Stack {
             reason,
             at: UnixMillis::now(),
             token: None,
+            is_import: self.operation.is_import,
         };
         self.with_event(event, view, txn.put(self.id(), self))
     }
 
-    /// Adds an event to a transaction. A stack's transactions follow each other, so the catalog view's revision orders its events.
+    /// Adds an event to a transaction. One resource's transactions follow each other, so the catalog view's revision orders its events.
     pub(crate) fn with_event(&self, event: Event, view: &View, txn: Txn) -> Txn {
         txn.put(
-            &format!("{}/{:020}", self.id(), view.revision().0),
+            &format!(
+                "{}/{:020}{}",
+                self.id(),
+                view.revision().0,
+                event.logical_id
+            ),
             &Event {
                 token: self.operation.token.clone(),
                 ..event
@@ -217,6 +270,35 @@ pub(crate) struct Resource {
     pub(crate) wanted: Value,
     /// The API call that was sent for this resource, and whose outcome is not yet known.
     pub(crate) sent: Option<Step>,
+    #[serde(default)]
+    pub(crate) references: ReferenceValues,
+    /// What the resource was like before the stack's unfinished update.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) undo: Option<Undo>,
+    /// The settings that a rollback could not put back, with the values that they have kept.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) kept: SettingValues,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_imported: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_system_tags: bool,
+}
+
+/// What a resource's dynamic references stood for when it was last deployed.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ReferenceValues {
+    /// The resolved properties, except those with passwords.
+    pub(crate) values: BTreeMap<String, Value>,
+    /// Salted digests of the settings with passwords.
+    pub(crate) digests: BTreeMap<String, String>,
+}
+
+/// What a resource's rollback needs beyond the former template.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Undo {
+    /// The live values of the settings that the update has changed.
+    pub(crate) settings: SettingValues,
+    pub(crate) references: BTreeMap<String, Value>,
 }
 
 impl Resource {
@@ -242,6 +324,11 @@ impl Resource {
             reason: self.reason.clone(),
             at: self.changed_at,
             token: None,
+            is_import: self.is_imported
+                && matches!(
+                    self.status,
+                    Status::CreateInProgress | Status::CreateComplete
+                ),
         }
     }
 }
@@ -255,6 +342,8 @@ pub(crate) struct Event {
     pub(crate) reason: Option<String>,
     pub(crate) at: UnixMillis,
     pub(crate) token: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_import: bool,
 }
 
 /// A change set. It shares its id with the record of its template and parameters. Any operation on its stack removes it, except its
@@ -270,6 +359,11 @@ pub(crate) struct ChangeSet {
     pub(crate) on_failure: Option<OnFailure>,
     /// The planned changes; none if nothing would change.
     pub(crate) changes: Option<Vec<Change>>,
+    /// Those of the added resources that exist already.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) imports: Imports,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_import: bool,
 }
 
 macro_rules! records {

@@ -1,4 +1,5 @@
-//! Dynamic references and generated secrets. They are resolved just before each API call, so no catalog record holds their values.
+//! Dynamic references and generated secrets. Those in passwords are resolved just before each API call, so no catalog record holds
+//! their values.
 
 use quorate_sdk::Client;
 use quorate_templates::value::{children_mut, is_true, text};
@@ -9,6 +10,15 @@ use crate::error::{Result, failed};
 
 /// The most dynamic references in one resource. AWS has this limit for a whole template.
 const REFERENCES_MAX: usize = 60;
+
+pub(crate) fn has_reference(value: &Value) -> bool {
+    value.to_string().contains("{{resolve:")
+}
+
+pub(crate) fn has_secret_reference(value: &Value) -> bool {
+    let whole = value.to_string();
+    whole.contains("{{resolve:secretsmanager:") || whole.contains("{{resolve:ssm-secure:")
+}
 
 /// The value with each `{{resolve:…}}` replaced.
 pub(crate) async fn resolve(client: &Client, value: &Value) -> Result<Value> {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError, Stored, Txn, View};
 use quorate_sdk::{Client, new_uuid};
+use quorate_templates::types::{Identity, ResourceType};
 use quorate_templates::{Environment, Output, Template};
 
 use crate::error::{Result, failed};
@@ -87,6 +88,17 @@ impl StackRegion {
         &self,
         stack: &Stack,
     ) -> Result<BTreeMap<String, Resource>, CatalogError> {
+        let all = self.records_by_logical_id(stack)?.into_iter();
+        Ok(all
+            .filter_map(|(id, mut records)| Some((id, records.pop()?)))
+            .collect())
+    }
+
+    /// All records of a stack's resources. The last of each logical id is the one that the stack has now.
+    pub(crate) fn records_by_logical_id(
+        &self,
+        stack: &Stack,
+    ) -> Result<BTreeMap<String, Vec<Resource>>, CatalogError> {
         let mut all = stack.records::<Resource>(self.view())?;
         all.sort_by_key(|it| {
             (
@@ -95,10 +107,41 @@ impl StackRegion {
                 it.revision,
             )
         });
-        Ok(all
-            .into_iter()
-            .map(|it| (it.record.logical_id.clone(), it.record))
-            .collect())
+        let mut grouped: BTreeMap<String, Vec<Resource>> = BTreeMap::new();
+        for stored in all {
+            grouped
+                .entry(stored.record.logical_id.clone())
+                .or_default()
+                .push(stored.record);
+        }
+        Ok(grouped)
+    }
+
+    /// Refuses to import a resource that a stack has under a record other than `own_record`.
+    pub(crate) fn require_unowned(
+        &self,
+        own: &ResourceType,
+        identity: &Identity,
+        own_record: &str,
+    ) -> Result<()> {
+        let owner = self.view().find(|other: &Resource| {
+            let names = [other.identity.name.as_str(), other.physical_id()];
+            other.id != own_record
+                && (!other.applied.is_null() || other.sent.is_some())
+                && ResourceType::named(&other.deployed.kind)
+                    .is_some_and(|it| (&it.api, &it.at) == (&own.api, &own.at))
+                && (names.contains(&identity.name.as_str())
+                    || other.identity.arn.as_ref() == Some(&identity.name))
+        })?;
+        let Some(owner) = owner else { return Ok(()) };
+        let stack = self
+            .view()
+            .read::<Stack>(owner.id.split('/').next().unwrap_or_default())?;
+        let arn = stack.map(|it| it.record.arn).unwrap_or_default();
+        Err(failed(format!(
+            "{} already exists in stack {arn}",
+            identity.name
+        )))
     }
 
     pub(crate) fn environment(

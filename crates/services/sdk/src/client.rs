@@ -33,6 +33,9 @@ pub struct Actor {
     pub via: Option<String>,
     /// The `Host` header of the original call. It is passed on, because emulators build URLs from it.
     pub host: Option<String>,
+    /// Whether the calls may set tags that begin with `aws:`.
+    #[serde(skip)]
+    pub sets_system_tags: bool,
 }
 
 impl Actor {
@@ -44,6 +47,7 @@ impl Actor {
             token: session_token(&call.target, &call.headers),
             role: None,
             is_role_only: false,
+            sets_system_tags: false,
             source: String::new(),
             via: Some(service.to_owned()),
             host: call
@@ -63,6 +67,15 @@ impl Actor {
             source,
             via: Some(service.to_owned()),
             ..Actor::default()
+        }
+    }
+
+    /// The actor for a service that sets its own tags, which takes no permission.
+    #[must_use]
+    pub fn setting_system_tags(access_key: &str) -> Actor {
+        Actor {
+            sets_system_tags: true,
+            ..Actor::authorized(access_key)
         }
     }
 

@@ -68,16 +68,47 @@ impl ResourceType {
         Some(self.request(call, identity, settings, &Value::Null))
     }
 
+    /// The request that sets a stack's own tags on a resource. None if its type has none.
+    #[must_use]
+    pub fn system_tagging(&self, identity: &Identity, tags: Value) -> Option<Request> {
+        let call = self
+            .tags
+            .as_ref()
+            .filter(|_| self.has_system_tags)?
+            .set
+            .as_ref()?;
+        let mut request = self.request(call, identity, &Value::Null, &Value::Null);
+        request.input["Tags"] = tags;
+        Some(request)
+    }
+
+    /// The identity of a resource that an import names.
+    #[must_use]
+    pub fn imported_identity(&self, identifier: &str) -> Identity {
+        Identity {
+            name: if self.is_lower_case {
+                identifier.to_lowercase()
+            } else {
+                identifier.to_owned()
+            },
+            id: self.id.as_ref().map(|_| identifier.to_owned()),
+            arn: None,
+        }
+    }
+
     /// The request that deletes a resource. None if its type has no delete call.
+    ///
+    /// The live `description` says whether there can be a snapshot: a replica may have been promoted by hand.
     #[must_use]
     pub fn deletion(
         &self,
         identity: &Identity,
         settings: &Value,
+        description: &Value,
         snapshot: Option<&str>,
     ) -> Option<Request> {
         let mut request = self.request(self.delete.as_ref()?, identity, settings, &Value::Null);
-        if let Some(name) = snapshot.filter(|_| !self.is_secondary(settings)) {
+        if let Some(name) = snapshot.filter(|_| !self.is_secondary(description)) {
             merge(
                 &mut request.input,
                 &fill(&self.snapshot, &json!({ "item": name })),
@@ -87,7 +118,7 @@ impl ResourceType {
     }
 }
 
-fn fill(pattern: &Value, variables: &Value) -> Value {
+pub(super) fn fill(pattern: &Value, variables: &Value) -> Value {
     match pattern {
         Value::String(path) if path.starts_with('$') => path[1..]
             .split('.')

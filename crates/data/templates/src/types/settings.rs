@@ -63,7 +63,6 @@ impl ResourceType {
     fn tag(&self, key: &str, value: &str) -> Value {
         match self.api.as_str() {
             "kms" => json!({ "TagKey": key, "TagValue": value }),
-
             _ => json!({ "Key": key, "Value": value }),
         }
     }

@@ -4,11 +4,11 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::request::{Identity, Request};
+use super::request::{Identity, Request, fill};
 use super::table::{Call, Part, ResourceType};
 use super::tables;
 use crate::error::{Result, bail};
-use crate::value::{differing, fields, is_same, is_true, items, set, take, text};
+use crate::value::{differing, fields, is_off, is_same, items, set, take, text};
 
 /// One step of creating or changing a CloudFormation resource: an API call, and the resource's applied settings after it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -29,6 +29,16 @@ impl Step {
             is_optional: false,
         }
     }
+
+    /// Whether the step takes a setting, or an item of one, away from those applied `before` it.
+    #[must_use]
+    pub fn removes_from(&self, before: &Value) -> bool {
+        fields(before).any(|(name, old)| items(&self.applied[name]).len() < items(old).len())
+    }
+}
+
+fn number(value: &Value) -> Option<u64> {
+    text(value).parse().ok()
 }
 
 impl Part {
@@ -74,7 +84,7 @@ impl Part {
 }
 
 impl ResourceType {
-    fn all_parts(&self) -> impl Iterator<Item = &Part> {
+    pub(super) fn all_parts(&self) -> impl Iterator<Item = &Part> {
         self.parts.iter().chain(&self.tags)
     }
 
@@ -90,7 +100,8 @@ impl ResourceType {
         let request = call.map(|call| {
             let mut request = self.request(call, identity, wanted, &Value::Null);
             for (name, value) in fields(wanted) {
-                let is_parameter = self.parameters(call).contains(name);
+                let is_parameter =
+                    self.parameters(call).contains(name) && !call.defers.contains(name);
                 if is_parameter && call.with.get(name).is_none() {
                     request.input[name] = value.clone();
                 }
@@ -133,6 +144,19 @@ impl ResourceType {
         {
             return Ok(Some(step));
         }
+        // A cache needs its replicas before it can have automatic failover.
+        let grows = |part: &&Part| {
+            let [old, new] = [applied, wanted].map(|settings| number(&settings[&part.setting]));
+            part.decrease.is_some() && old.is_some() && old < new
+        };
+        if let Some(part) = self.parts.iter().find(grows) {
+            return Ok(Some(step(
+                part,
+                part.set.as_ref(),
+                &wanted[&part.setting],
+                true,
+            )));
+        }
         if let Some(step) = self.modification(identity, applied, wanted)? {
             return Ok(Some(step));
         }
@@ -146,7 +170,6 @@ impl ResourceType {
             {
                 let old = part.find(applied, new);
                 if old.is_none_or(|old| !is_same(old, new)) {
-                    let number = |value| text(value).parse::<u64>().ok();
                     let call = part
                         .decrease
                         .as_ref()
@@ -177,9 +200,14 @@ impl ResourceType {
                 || (self.api == "dynamodb" && tables::SETTINGS.contains(&name))
         };
         let mut step = Step::new(None, applied.clone());
-        for name in differing(applied, wanted).filter(|name| !has_own_steps(name)) {
+        let waits = |name: &str| {
+            let first = self.rule(name).after.as_ref();
+            first.is_some_and(|first| !applied[first].is_null() && wanted[first].is_null())
+        };
+        for name in differing(applied, wanted).filter(|name| !has_own_steps(name) && !waits(name)) {
             set(&mut step.applied, name, wanted[name].clone());
-            if self.passive.contains(name) {
+            // A resource that exists has had its origin. Only a rollback, which never replaces it, gets here with another.
+            if self.passive.contains(name) || self.rule(name).is_origin {
                 continue;
             }
             let Some(call) = self
@@ -187,16 +215,16 @@ impl ResourceType {
                 .as_ref()
                 .filter(|call| self.parameters(call).contains(name))
             else {
-                if is_off(&applied[name]) && is_off(&wanted[name]) {
+                let is_dropped = wanted[name].is_null() && self.api != "dynamodb";
+                if is_dropped || (is_off(&applied[name]) && is_off(&wanted[name])) {
                     continue;
                 }
                 bail!("Quorate cannot set or change {name} of this {}.", self.kind);
             };
             let value = wanted
                 .get(name)
-                .or(self.defaults.get(name))
                 .cloned()
-                .or(is_true(&applied[name]).then_some(json!(false)));
+                .or(Some(fill(&self.rule(name).removed, wanted)).filter(|it| !it.is_null()));
             if value.is_some() || call.sends_all {
                 let request = step
                     .request
@@ -221,9 +249,4 @@ impl ResourceType {
         }
         settings
     }
-}
-
-/// Whether a setting is empty, false or disabled.
-pub(super) fn is_off(value: &Value) -> bool {
-    ["", "false", "[]", "{}"].contains(&text(value).as_str()) || text(&value["Enabled"]) == "false"
 }

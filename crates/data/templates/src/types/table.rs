@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::facts::{FACTS, Schema};
+use super::rules::Rule;
 use crate::error::{Result, bail};
 use crate::evaluate::REF;
 use crate::template::RemovalPolicy;
@@ -27,12 +28,18 @@ static TYPES: LazyLock<BTreeMap<String, ResourceType>> = LazyLock::new(|| {
         .iter()
         .filter(|(kind, _)| kind.starts_with("AWS::"))
         .map(|(kind, row)| {
-            // `like` names another type's definition, whose fields are the defaults.
+            // `like` names another type's definition, whose fields and rules are the defaults.
             let mut row = row.clone();
             let mut whole = row
                 .remove("like")
                 .and_then(|like| Some(rows[like.as_str()?].clone()))
                 .unwrap_or_default();
+            if let (Some(toml::Value::Table(shared)), Some(toml::Value::Table(own))) =
+                (whole.get_mut("rules"), row.get_mut("rules"))
+            {
+                shared.extend(std::mem::take(own));
+                row.remove("rules");
+            }
             whole.extend(row);
             (
                 kind.clone(),
@@ -61,13 +68,12 @@ pub struct ResourceType {
     pub(super) key: Value,
     /// Maps the path of a template property to the name of its API setting, where the two differ.
     pub(super) rename: BTreeMap<String, String>,
-    /// The values to which API settings are reset when a template drops them. Other booleans become false, and the rest stay
-    /// unchanged.
-    pub(super) defaults: Value,
+    /// The facts about single settings, by their names in the API.
+    pub(super) rules: BTreeMap<String, Rule>,
+    /// The property that names a resource in an import, if that is not `name`.
+    identifier: Option<String>,
     /// Settings such as `ApplyImmediately` that only qualify other API calls. Changing one triggers no call.
     pub(super) passive: BTreeSet<String>,
-    /// The properties whose change replaces the resource, among those that AWS's schema marks as conditionally create-only.
-    replaces: BTreeSet<String>,
     /// Candidate API calls for creating the resource. The first one whose `when` condition holds is used.
     pub(super) create: Vec<Call>,
     pub(super) read: Option<Call>,
@@ -77,7 +83,7 @@ pub struct ResourceType {
     pub(super) delete: Option<Call>,
     /// Parameters added to the delete call to request a final snapshot.
     pub(super) snapshot: Value,
-    /// Properties that mark the resource as a replica or cluster member. Its data and snapshots then belong to another resource.
+    /// Properties, or paths in its description, that mark the resource as a replica or cluster member. Its data and snapshots then belong to another resource.
     secondary: Vec<String>,
     default_policy: RemovalPolicy,
     /// The JSON path of the resource in the describe call's response.
@@ -99,6 +105,8 @@ pub struct ResourceType {
     pub lingers: bool,
     /// Whether deleting the resource loses data. Such a resource is never skipped, and no rollback replaces it.
     pub holds_data: bool,
+    /// Whether the resource gets the tags `aws:cloudformation:*`.
+    pub(super) has_system_tags: bool,
 }
 
 /// One API call in a CloudFormation resource type's definition.
@@ -116,6 +124,8 @@ pub(super) struct Call {
     /// The settings of the CloudFormation resource that count as applied after this create call, besides those among its request
     /// parameters.
     pub(super) covers: BTreeSet<String>,
+    /// The settings that this create call refuses, and that are applied afterwards.
+    pub(super) defers: BTreeSet<String>,
     /// Whether the modify call sends all of the resource's settings, and not only the changed ones.
     pub(super) sends_all: bool,
 }
@@ -155,7 +165,7 @@ impl ResourceType {
         TYPES.values().map(|own| (own, &own.schema().properties))
     }
 
-    fn schema(&self) -> &'static Schema {
+    pub(super) fn schema(&self) -> &'static Schema {
         &FACTS.types[&self.kind]
     }
 
@@ -176,10 +186,44 @@ impl ResourceType {
         Ok(())
     }
 
-    /// Whether a change of this property takes a new resource.
+    pub(crate) fn name_property(&self) -> &str {
+        &self.name
+    }
+
+    /// The name that a template gives a resource itself, if any.
     #[must_use]
-    pub fn forces_replacement(&self, property: &str) -> bool {
-        self.schema().create_only.contains(property) || self.replaces.contains(property)
+    pub fn custom_name(&self, properties: &Value) -> Option<String> {
+        let is_given = properties[&self.name].is_string() && properties[&self.name] != "";
+        is_given.then(|| self.name_for(properties, "", ""))
+    }
+
+    /// The property by which an import names a resource. None if the type cannot be imported.
+    #[must_use]
+    pub fn import_identifier(&self) -> Option<&str> {
+        let by_name = (!self.name.is_empty() && self.id.is_none()).then_some(self.name.as_str());
+        self.identifier.as_deref().or(by_name)
+    }
+
+    /// Whether an import names a resource by the name that its template may give it.
+    #[must_use]
+    pub fn is_imported_by_name(&self) -> bool {
+        self.identifier.is_none()
+    }
+
+    /// Whether this is a parameter group of RDS, whose changes may restart its databases.
+    #[must_use]
+    pub fn is_parameter_group(&self) -> bool {
+        self.api == "rds" && self.kind.ends_with("ParameterGroup")
+    }
+
+    /// The property with a database's parameter group.
+    #[must_use]
+    pub fn parameter_group_property(&self) -> Option<&'static str> {
+        match self.kind.as_str() {
+            "AWS::RDS::DBInstance" => Some("DBParameterGroupName"),
+            "AWS::RDS::DBCluster" => Some("DBClusterParameterGroupName"),
+            _ => None,
+        }
     }
 
     pub(crate) fn changes_attribute(&self, property: &str, attribute: &str) -> bool {
@@ -206,18 +250,16 @@ impl ResourceType {
         !self.snapshot.is_null()
     }
 
-    pub(super) fn is_secondary(&self, properties: &Value) -> bool {
-        // A restored resource names its source as a replica does, but has its own data.
-        let is_restore = !text(&properties["RestoreTime"]).is_empty()
-            || crate::value::is_true(&properties["UseLatestRestorableTime"]);
-        !is_restore
-            && self
-                .secondary
-                .iter()
-                .any(|name| !text(&properties[name]).is_empty())
+    /// Whether properties, or a live resource's description, are those of a replica or a cluster's member.
+    pub(super) fn is_secondary(&self, resource: &Value) -> bool {
+        self.secondary
+            .iter()
+            .any(|name| !text(&resource[name]).is_empty())
     }
 
-    pub(crate) fn default_policy(&self, properties: &Value) -> RemovalPolicy {
+    /// The `DeletionPolicy` and `UpdateReplacePolicy` of a resource that has none.
+    #[must_use]
+    pub fn default_policy(&self, properties: &Value) -> RemovalPolicy {
         if self.is_secondary(properties) {
             RemovalPolicy::Delete
         } else {

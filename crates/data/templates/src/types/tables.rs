@@ -4,10 +4,10 @@
 use serde_json::{Value, json};
 
 use super::request::{Identity, Request};
-use super::steps::{Step, is_off};
+use super::steps::Step;
 use crate::error::{Result, bail};
 use crate::value::{
-    children_mut, differing, fields, is_same, is_true, items, merge, set, take, text,
+    children_mut, differing, fields, is_off, is_same, is_true, items, merge, set, take, text,
 };
 
 const INDEXES: &str = "GlobalSecondaryIndexes";
@@ -219,6 +219,57 @@ fn capacity(part: &mut Value, resource: &str, kind: &str) -> Vec<Value> {
     scaling
 }
 
+/// Whether an attribute of the table's key, or of a local index's, has another type in `new`.
+pub(super) fn is_key_retyped(old: &Value, new: &Value) -> bool {
+    retyped_key(
+        items(&old["LocalSecondaryIndexes"]).iter().chain([old]),
+        old,
+        new,
+    )
+    .is_some()
+}
+
+fn retyped_key<'v>(
+    parts: impl Iterator<Item = &'v Value>,
+    old: &Value,
+    new: &Value,
+) -> Option<&'v Value> {
+    parts
+        .flat_map(|part| items(&part["KeySchema"]))
+        .find(|key| {
+            let types = [old, new].map(|table| find(&table[DEFINITIONS], "AttributeName", key));
+            matches!(types, [Some(old), Some(new)] if !is_same(old, new))
+        })
+}
+
+/// Refuses what AWS's handlers refuse in one update of a table.
+pub(super) fn check_update(applied: &Value, wanted: &Value) -> Result<()> {
+    let changes = |list: &str, key| {
+        let lacking = |a: &Value, b: &Value| {
+            items(&a[list])
+                .iter()
+                .filter(|it| find(&b[list], key, it).is_none())
+                .count()
+        };
+        lacking(applied, wanted) + lacking(wanted, applied)
+    };
+    if changes(INDEXES, "IndexName") > 1 {
+        bail!("Cannot perform more than one GSI creation or deletion in a single update");
+    }
+    if changes("Replicas", "RegionName") > 1 {
+        bail!("You can only add or remove a single replica per stack update.");
+    }
+    if let [Some(old), Some(new)] =
+        [applied, wanted].map(|table| table["TimeToLiveSpecification"].get("AttributeName"))
+        && !is_same(old, new)
+    {
+        bail!(
+            "Cannot change time-to-live attribute name. To update this property, you must first disable TTL then enable TTL with the new attribute name."
+        );
+    }
+    Ok(())
+}
+
 /// The next `UpdateTable` call towards the wanted settings: billing first, then one index at a time.
 pub(super) fn next_step(
     identity: &Identity,
@@ -226,20 +277,15 @@ pub(super) fn next_step(
     wanted: &Value,
     is_final: bool,
 ) -> Result<Option<Step>> {
-    let keys = items(&applied[INDEXES])
-        .iter()
-        .chain([applied])
-        .flat_map(|part| items(&part["KeySchema"]));
-    for key in keys {
-        if let [Some(old), Some(new)] =
-            [applied, wanted].map(|table| find(&table[DEFINITIONS], "AttributeName", key))
-            && !is_same(old, new)
-        {
-            bail!(
-                "The type of the key attribute {} cannot be changed.",
-                key["AttributeName"]
-            );
-        }
+    if let Some(key) = retyped_key(
+        items(&applied[INDEXES]).iter().chain([applied]),
+        applied,
+        wanted,
+    ) {
+        bail!(
+            "The type of the key attribute {} cannot be changed.",
+            key["AttributeName"]
+        );
     }
     let mut after = applied.clone();
     let input = match billing(&mut after, wanted) {

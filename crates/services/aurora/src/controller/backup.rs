@@ -180,7 +180,7 @@ pub(super) fn base(cluster: &Cluster, id: &str, now: UnixMillis) -> ClusterSnaps
         copied_from: None,
         restorable_by: BTreeSet::new(),
         tags: if cluster.settings.copy_tags_to_snapshot {
-            cluster.tags.clone()
+            quorate_rds::model::users_tags(&cluster.tags)
         } else {
             Vec::new()
         },

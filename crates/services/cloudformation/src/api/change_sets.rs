@@ -46,15 +46,11 @@ impl Request<'_> {
         .into())
     }
 
-    pub(super) async fn create_change_set(&self) -> Reply {
+    /// The stack of a new change set, with the transaction that creates or holds it.
+    fn stack_for_change_set(&self, name: &str) -> Result<(Stack, Txn), Refusal> {
         let input = self.input;
-        let name = input.change_set_name.required_text()?;
-        require(
-            name.len() <= 128 && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-'),
-            || "ChangeSetName has at most 128 letters, digits and hyphens.".into(),
-        )?;
-        let (stack, mut txn) = match (input.change_set_type.text(), self.find_stack()?) {
-            (Some("CREATE"), None) => {
+        Ok(match (input.change_set_type.text(), self.find_stack()?) {
+            (Some("CREATE" | "IMPORT"), None) => {
                 let (mut stack, txn) = self.region.new_stack(input.stack_name.required_text()?)?;
                 let txn = stack.enter(
                     Status::ReviewInProgress,
@@ -73,13 +69,32 @@ impl Request<'_> {
                 })?;
                 (stored.record.clone(), Txn::new().hold(&stored))
             }
+            (Some("IMPORT"), Some(stored)) if stored.record.status == Status::ReviewInProgress => {
+                (stored.record.clone(), Txn::new().hold(&stored))
+            }
             _ => {
-                input.change_set_type.only("UPDATE")?;
+                if !self.is_import() {
+                    input.change_set_type.only("UPDATE")?;
+                }
                 let stored = self.stack()?;
                 require_updatable(&stored.record)?;
                 (stored.record.clone(), Txn::new().hold(&stored))
             }
-        };
+        })
+    }
+
+    pub(super) async fn create_change_set(&self) -> Reply {
+        let input = self.input;
+        let name = input.change_set_name.required_text()?;
+        require(
+            name.len() <= 128 && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-'),
+            || "ChangeSetName has at most 128 letters, digits and hyphens.".into(),
+        )?;
+        require(
+            self.is_import() || input.resources_to_import.items().is_empty(),
+            || "ResourcesToImport needs the ChangeSetType IMPORT.".into(),
+        )?;
+        let (stack, mut txn) = self.stack_for_change_set(name)?;
         match self.find_change_set(&stack)? {
             Some(set)
                 if set.record.token.is_some()
@@ -96,6 +111,10 @@ impl Request<'_> {
             None => {}
         }
         let definition = self.definition(&stack).await?;
+        let changes = self.changes(&stack, &definition)?;
+        let imports = self
+            .imports(&stack, &definition, changes.as_deref().unwrap_or_default())
+            .await?;
         let set = ChangeSet {
             name: name.to_owned(),
             arn: self
@@ -106,7 +125,9 @@ impl Request<'_> {
             created_at: UnixMillis::now(),
             role: input.role_arn.non_empty().map(str::to_owned),
             on_failure: input.on_stack_failure.parse()?,
-            changes: self.changes(&stack, &definition)?,
+            changes,
+            imports,
+            is_import: self.is_import(),
         };
         let mut others = stack.records::<ChangeSet>(self.region.view())?;
         others.sort_by_key(|other| other.revision);
@@ -154,6 +175,8 @@ impl Request<'_> {
         operation.actor.role = set.record.role.or(operation.actor.role);
         operation.on_failure = set.record.on_failure.unwrap_or(operation.on_failure);
         operation.change_set = Some(set.record.arn);
+        operation.imports = set.record.imports;
+        operation.is_import = set.record.is_import;
         stack.definition = set.id;
         stack.updated_at = Some(UnixMillis::now());
         self.begin(stack, operation, status, txn).await
@@ -180,7 +203,13 @@ impl Request<'_> {
             .changes
             .iter()
             .flatten()
-            .map(|change| change_view(change, resources.get(&change.id)))
+            .map(|change| {
+                change_view(
+                    change,
+                    resources.get(&change.id),
+                    set.record.imports.get(&change.id),
+                )
+            })
             .collect();
         Ok(view)
     }
@@ -235,7 +264,7 @@ fn summary(stack: &Stack, set: &ChangeSet) -> Value {
     })
 }
 
-fn change_view(change: &Change, resource: Option<&Resource>) -> Value {
+fn change_view(change: &Change, resource: Option<&Resource>, imported: Option<&String>) -> Value {
     let fate = match change.policy {
         RemovalPolicy::Delete => "Delete",
         RemovalPolicy::Snapshot => "Snapshot",
@@ -257,9 +286,9 @@ fn change_view(change: &Change, resource: Option<&Resource>) -> Value {
         })
     });
     json!({ "Type": "Resource", "ResourceChange": {
-        "Action": change.action,
+        "Action": imported.map_or(json!(change.action), |_| json!("Import")),
         "LogicalResourceId": change.id,
-        "PhysicalResourceId": resource.map(Resource::physical_id),
+        "PhysicalResourceId": imported.map(String::as_str).or(resource.map(Resource::physical_id)),
         "ResourceType": change.kind,
         "Replacement": (change.action == Action::Modify).then(|| change.replacement()),
         "PolicyAction": policy,

@@ -8,6 +8,7 @@ use quorate_templates::{Template, is_hidden, parse};
 use quorate_wire::frame::{Pager, Refusal, Reply, require};
 use serde_json::{Value, json};
 
+use super::imports::identifier_summaries;
 use super::model::Op;
 use super::request::{Request, has_iam_resources};
 use crate::error::Failure;
@@ -28,18 +29,18 @@ pub(super) fn definition_view(definition: &Definition) -> Value {
     })
 }
 
-fn summary(stack: &Stack) -> Value {
+fn summary(stack: &Stack, drift: &Value) -> Value {
     json!({
         "StackId": stack.arn,
         "StackName": stack.name,
-        "StackStatus": stack.status,
+        "StackStatus": stack.shown_status(),
         "StackStatusReason": stack.reason,
         "CreationTime": stack.created_at.to_iso8601(),
         "LastUpdatedTime": stack.updated_at.map(UnixMillis::to_iso8601),
         "DeletionTime": stack.deleted_at.map(UnixMillis::to_iso8601),
         "RootId": stack.ancestors.first(),
         "ParentId": stack.ancestors.last(),
-        "DriftInformation": { "StackDriftStatus": "NOT_CHECKED" },
+        "DriftInformation": drift,
     })
 }
 
@@ -51,7 +52,7 @@ fn event_view(stack: &Stack, event: &Event, time: &str) -> Value {
         "LogicalResourceId": event.logical_id,
         "PhysicalResourceId": event.physical_id,
         "ResourceType": event.kind,
-        "ResourceStatus": event.status,
+        "ResourceStatus": event.status.shown(event.is_import),
         "ResourceStatusReason": event.reason,
         "ClientRequestToken": event.token,
         time: event.at.to_iso8601(),
@@ -80,7 +81,7 @@ impl Request<'_> {
             "DisableRollback": stack.operation.on_failure == OnFailure::DoNothing,
             "EnableTerminationProtection": stack.is_protected,
         });
-        merge(&mut view, &summary(stack));
+        merge(&mut view, &summary(stack, &self.stack_drift(stack)?));
         merge(
             &mut view,
             &definition_view(&self.region.definition(&stack.definition)?.record),
@@ -105,13 +106,17 @@ impl Request<'_> {
     pub(super) fn list_stacks(&self) -> Reply {
         let statuses = self.input.stack_status_filter.items();
         let stacks = self.region.view().select(|stack: &Stack| {
-            statuses.is_empty() || statuses.contains(&stack.status.to_string())
+            statuses.is_empty() || statuses.contains(&stack.shown_status())
         })?;
+        let summaries = stacks.iter().map(|it| {
+            Ok((
+                it.record.arn.clone(),
+                summary(&it.record, &self.stack_drift(&it.record)?),
+            ))
+        });
         self.page(
             "StackSummaries",
-            stacks
-                .iter()
-                .map(|stack| (stack.record.arn.clone(), summary(&stack.record))),
+            summaries.collect::<Result<Vec<_>, Refusal>>()?,
         )
     }
 
@@ -136,12 +141,17 @@ impl Request<'_> {
         } else {
             "LastUpdatedTimestamp"
         };
-        let mut all = self
+        let all = self
             .region
             .resources(&stack)?
             .into_iter()
             .filter(|(id, _)| requested.admits(id))
-            .map(|(id, resource)| (id, event_view(&stack, &resource.event(), time)));
+            .map(|(id, resource)| {
+                let mut view = event_view(&stack, &resource.event(), time);
+                view["DriftInformation"] = self.resource_drift(&stack, &resource)?;
+                Ok((id, view))
+            });
+        let mut all = all.collect::<Result<Vec<_>, Refusal>>()?.into_iter();
         match operation {
             Op::ListStackResources => self.page("StackResourceSummaries", all),
             Op::DescribeStackResources => {
@@ -200,6 +210,7 @@ impl Request<'_> {
             "Parameters": Vec::from_iter(parameters),
             "Capabilities": Vec::from_iter(has_iam_resources(&document).then_some("CAPABILITY_IAM")),
             "ResourceTypes": BTreeSet::from_iter(fields(&document["Resources"]).map(|(_, it)| text(&it["Type"]))),
+            "ResourceIdentifierSummaries": identifier_summaries(&document),
             "DeclaredTransforms": Vec::from_iter(items(&document["Transform"]).iter().map(text)),
         }))
     }

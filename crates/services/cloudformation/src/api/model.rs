@@ -15,6 +15,7 @@ quorate_wire::operations! {
     DeleteStack: Change [ClientRequestToken DeletionMode DeploymentConfig RetainResources RoleARN StackName] [];
     ExecuteChangeSet: Change [ChangeSetName ClientRequestToken DisableRollback RetainExceptOnCreate StackName] [];
     RollbackStack: Change [ClientRequestToken DeploymentConfig RetainExceptOnCreate RoleARN StackName] [];
+    SetStackPolicy: Change [StackName StackPolicyBody StackPolicyURL] [];
     UpdateStack: Change [Capabilities ClientRequestToken DeploymentConfig DisableRollback DisableValidation
         NotificationARNs ResourceTypes RetainExceptOnCreate RoleARN RollbackConfiguration StackName StackPolicyBody
         StackPolicyDuringUpdateBody StackPolicyDuringUpdateURL StackPolicyURL Tags UsePreviousTemplate] [Parameters
@@ -25,6 +26,11 @@ quorate_wire::operations! {
     DescribeStackResource: Read [LogicalResourceId StackName] [];
     DescribeStackResources: Read [LogicalResourceId PhysicalResourceId StackName] [];
     DescribeStacks: Read [NextToken StackName] [];
+    DescribeStackDriftDetectionStatus: Read [StackDriftDetectionId] [];
+    DescribeStackResourceDrifts: Read [MaxResults NextToken StackName StackResourceDriftStatusFilters] [];
+    DetectStackDrift: Read [LogicalResourceIds StackName] [];
+    DetectStackResourceDrift: Read [LogicalResourceId StackName] [];
+    GetStackPolicy: Read [StackName] [];
     GetTemplate: Read [ChangeSetName StackName TemplateStage] [];
     GetTemplateSummary: Read [CallAs StackName StackSetName TemplateSummaryConfig] [TemplateBody TemplateURL];
     ListChangeSets: Read [NextToken StackName] [];
@@ -49,18 +55,27 @@ pub struct Input {
     pub(crate) disable_rollback: Member<bool>,
     pub(crate) enable_termination_protection: Member<bool>,
     pub(crate) export_name: Member<String>,
+    pub(crate) import_existing_resources: Member<bool>,
     pub(crate) logical_resource_id: Member<String>,
+    pub(crate) logical_resource_ids: Member<Vec<String>>,
     pub(crate) next_token: Member<String>,
     pub(crate) on_failure: Member<String>,
     pub(crate) on_stack_failure: Member<String>,
     pub(crate) parameters: Member<Vec<serde_json::Value>>,
     pub(crate) physical_resource_id: Member<String>,
+    pub(crate) resources_to_import: Member<Vec<serde_json::Value>>,
     pub(crate) resources_to_skip: Member<Vec<String>>,
     pub(crate) retain_except_on_create: Member<bool>,
     pub(crate) retain_resources: Member<Vec<String>>,
     pub(crate) role_arn: Member<String>,
     pub(crate) rollback_configuration: Member<serde_json::Value>,
+    pub(crate) stack_drift_detection_id: Member<String>,
     pub(crate) stack_name: Member<String>,
+    pub(crate) stack_policy_body: Member<String>,
+    pub(crate) stack_policy_during_update_body: Member<String>,
+    pub(crate) stack_policy_during_update_url: Member<String>,
+    pub(crate) stack_policy_url: Member<String>,
+    pub(crate) stack_resource_drift_status_filters: Member<Vec<String>>,
     pub(crate) stack_status_filter: Member<Vec<String>>,
     pub(crate) tags: Member<quorate_wire::frame::TagList>,
     pub(crate) template_body: Member<String>,
@@ -81,18 +96,27 @@ quorate_wire::input! {
     disable_rollback = "DisableRollback";
     enable_termination_protection = "EnableTerminationProtection";
     export_name = "ExportName";
+    import_existing_resources = "ImportExistingResources";
     logical_resource_id = "LogicalResourceId";
+    logical_resource_ids = "LogicalResourceIds";
     next_token = "NextToken";
     on_failure = "OnFailure";
     on_stack_failure = "OnStackFailure";
     parameters = "Parameters";
     physical_resource_id = "PhysicalResourceId";
+    resources_to_import = "ResourcesToImport";
     resources_to_skip = "ResourcesToSkip";
     retain_except_on_create = "RetainExceptOnCreate";
     retain_resources = "RetainResources";
     role_arn = "RoleARN";
     rollback_configuration = "RollbackConfiguration";
+    stack_drift_detection_id = "StackDriftDetectionId";
     stack_name = "StackName";
+    stack_policy_body = "StackPolicyBody";
+    stack_policy_during_update_body = "StackPolicyDuringUpdateBody";
+    stack_policy_during_update_url = "StackPolicyDuringUpdateURL";
+    stack_policy_url = "StackPolicyURL";
+    stack_resource_drift_status_filters = "StackResourceDriftStatusFilters";
     stack_status_filter = "StackStatusFilter";
     tags = "Tags";
     template_body = "TemplateBody";
@@ -100,12 +124,9 @@ quorate_wire::input! {
     template_url = "TemplateURL";
     timeout_in_minutes = "TimeoutInMinutes";
     use_previous_template = "UsePreviousTemplate";
-    !"DeploymentMode": "drift is not detected";
+    !"DeploymentMode": "use DetectStackDrift";
     !"ForceRollback": "use ResourcesToSkip";
     !"NotificationARNs": "poll DescribeStackEvents";
     !"ResourceTypes": "limit the caller's permissions";
-    !"ResourcesToImport": "a stack has only the resources that it created";
-    !"StackPolicyBody": "use UpdateReplacePolicy and deletion protection";
-    !"StackPolicyURL": "use UpdateReplacePolicy and deletion protection";
     !"StackSetName": "there are no stack sets";
 }

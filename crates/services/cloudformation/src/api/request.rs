@@ -69,7 +69,10 @@ impl Request<'_> {
         let action = format!("cloudformation:{}", operation.name());
         let requested = || self.tags().into_iter().flatten();
         let mut untags = false;
-        let own = match (self.find_stack()?, self.input.stack_name.non_empty()) {
+        let stack = self.find_stack()?;
+        let sets_policy = operation == Op::UpdateStack
+            && self.changes_policy(stack.as_ref().map(|it| &it.record));
+        let own = match (stack, self.input.stack_name.non_empty()) {
             (Some(stack), _) => {
                 let definition = self.region.definition(&stack.record.definition)?;
                 let tags = &definition.record.tags;
@@ -96,6 +99,14 @@ impl Request<'_> {
                 .key(
                     keys::cloudformation::TemplateUrl,
                     self.input.template_url.non_empty(),
+                )
+                .key(
+                    keys::cloudformation::ImportResourceTypes,
+                    self.imported_types(),
+                )
+                .key(
+                    keys::cloudformation::StackPolicyUrl,
+                    self.input.stack_policy_url.non_empty(),
                 ),
         ];
         let has_tags = requested().next().is_some();
@@ -110,6 +121,9 @@ impl Request<'_> {
                 needs.push(need.demanding(Demand::AllowIfStrict));
             }
         }
+        needs.extend(
+            sets_policy.then(|| needs[0].for_action(String::from("cloudformation:SetStackPolicy"))),
+        );
         needs.extend(
             self.input
                 .role_arn

@@ -53,6 +53,12 @@ async fn dispatch(operation: Op, request: Request<'_>) -> Reply {
             request.roll_back(operation).await
         }
         Op::UpdateTerminationProtection => request.protect().await,
+        Op::SetStackPolicy => request.set_policy().await,
+        Op::GetStackPolicy => request.get_policy(),
+        Op::DetectStackDrift => request.detect_stack_drift().await,
+        Op::DetectStackResourceDrift => request.detect_resource_drift().await,
+        Op::DescribeStackDriftDetectionStatus => request.describe_drift_detection(),
+        Op::DescribeStackResourceDrifts => request.describe_resource_drifts(),
         Op::CreateChangeSet => request.create_change_set().await,
         Op::ExecuteChangeSet => request.execute_change_set().await,
         Op::DeleteChangeSet => request.delete_change_set().await,

@@ -79,13 +79,15 @@ impl Request<'_> {
                 .collect(),
             is_forced: input.deletion_mode.text() == Some("FORCE_DELETE_STACK"),
             retains_except_on_create: input.retain_except_on_create.is_true(),
+            policy: stack.policy.clone(),
+            ..Operation::default()
         })
     }
 
     pub(super) async fn begin(
         &self,
         mut stack: Stack,
-        operation: Operation,
+        mut operation: Operation,
         status: Status,
         mut txn: Txn,
     ) -> Reply {
@@ -103,6 +105,7 @@ impl Request<'_> {
                 },
             )?;
             stack.updated_at = Some(UnixMillis::now());
+            operation.is_rollback_disabled = operation.on_failure == OnFailure::DoNothing;
         }
         let view = self.region.view();
         for outdated in stack
@@ -129,7 +132,10 @@ impl Request<'_> {
     ) -> Reply {
         stack.definition = stack.new_record_id();
         let txn = txn.put(&stack.definition, definition);
-        let operation = self.operation(&stack)?;
+        let mut operation = self.operation(&stack)?;
+        // As at AWS, a stack's new policy binds its next update, and not this one.
+        operation.policy = self.policy_during_update().await?.or(operation.policy);
+        stack.policy = self.new_policy().await?.or(stack.policy);
         self.begin(stack, operation, status, txn).await
     }
 

@@ -3,12 +3,10 @@
 
 use std::cmp::Reverse;
 
-use quorate_templates::RemovalPolicy;
-
 use super::job::Job;
 use super::provider::Provider;
 use crate::error::{Result, failed};
-use crate::model::{Resource, Status};
+use crate::model::{Resource, STACK_TYPE, Status};
 
 impl Job<'_> {
     fn all_resources(&self) -> Result<Vec<Resource>> {
@@ -41,26 +39,26 @@ impl Job<'_> {
             .all_resources()?
             .into_iter()
             .partition(|resource| resource.definition == self.stack().definition);
-        let mut failures = self.remove_in_order(old, &kept, true).await?;
-        kept.retain(|resource| {
-            !self
+        let mut failures = Vec::new();
+        let is_due = |resource: &&mut Resource| {
+            matches!(
+                resource.status,
+                Status::CreateComplete | Status::UpdateComplete
+            ) && !self
                 .stack()
                 .operation
                 .passed_over
                 .contains(&resource.logical_id)
-        });
-        for resource in kept.iter_mut().filter(|resource| {
-            matches!(
-                resource.status,
-                Status::CreateComplete | Status::UpdateComplete
-            )
-        }) {
-            if let Err(error) = self.finish(resource).await {
-                let reason = error.reason()?;
-                failures.push(format!("{}: {reason}", resource.logical_id));
-                self.report(resource, Status::UpdateFailed, Some(reason))
-                    .await?;
-            }
+        };
+        // A replica is promoted before its source goes.
+        let is_nested = |resource: &&mut Resource| resource.deployed.kind == STACK_TYPE;
+        for resource in kept.iter_mut().filter(is_due).filter(|it| !is_nested(it)) {
+            failures.extend(self.finish_and_report(resource).await?);
+        }
+        failures.extend(self.remove_in_order(old, &kept, true).await?);
+        // The parent's old resources may have used those of a nested stack.
+        for resource in kept.iter_mut().filter(is_due).filter(is_nested) {
+            failures.extend(self.finish_and_report(resource).await?);
         }
         if failures.is_empty() {
             Ok(())
@@ -70,6 +68,17 @@ impl Job<'_> {
                 failures.join(" ")
             )))
         }
+    }
+
+    /// Takes a resource's last steps, and returns the reason of their failure.
+    async fn finish_and_report(&self, resource: &mut Resource) -> Result<Option<String>> {
+        let Err(error) = self.finish(resource).await else {
+            return Ok(None);
+        };
+        let reason = error.reason()?;
+        self.report(resource, Status::UpdateFailed, Some(reason.clone()))
+            .await?;
+        Ok(Some(format!("{}: {reason}", resource.logical_id)))
     }
 
     /// Removes resources in dependency order, and returns the reasons of any failures.
@@ -97,8 +106,7 @@ impl Job<'_> {
                 break;
             };
             let mut resource = left.remove(at);
-            let policy = self.policy(&resource, kept);
-            if let Err(error) = Box::pin(self.remove(&mut resource, policy)).await {
+            if let Err(error) = Box::pin(self.remove(&mut resource, kept)).await {
                 let reason = error.reason()?;
                 failures.push(format!("{}: {reason}", resource.logical_id));
                 self.report(&mut resource, Status::DeleteFailed, Some(reason))
@@ -108,51 +116,21 @@ impl Job<'_> {
         }
         if abandons {
             for mut resource in left.into_iter().chain(stuck) {
-                self.remove(&mut resource, RemovalPolicy::Retain).await?;
+                self.retain(&mut resource).await?;
             }
         }
         Ok(failures)
     }
 
-    fn policy(&self, resource: &Resource, kept: &[Resource]) -> RemovalPolicy {
-        let operation = &self.stack().operation;
-        let is_deletion = self.stack().status == Status::DeleteInProgress;
-        let is_rolled_back = !resource.is_stable
-            && matches!(
-                self.stack().status,
-                Status::RollbackInProgress | Status::UpdateRollbackCompleteCleanupInProgress
-            );
-        let successor = kept
-            .iter()
-            .find(|other| !is_rolled_back && other.logical_id == resource.logical_id);
-        match successor.map_or(resource.deployed.on_delete, |successor| {
-            successor.deployed.on_replace
-        }) {
-            _ if is_deletion && operation.passed_over.contains(&resource.logical_id) => {
-                RemovalPolicy::Retain
-            }
-            RemovalPolicy::RetainExceptOnCreate if is_rolled_back => RemovalPolicy::Delete,
-            RemovalPolicy::Retain if is_rolled_back && operation.retains_except_on_create => {
-                RemovalPolicy::Delete
-            }
-            RemovalPolicy::RetainExceptOnCreate => RemovalPolicy::Retain,
-            // A resource without a physical id was never created successfully, so no final snapshot is taken of it.
-            RemovalPolicy::Snapshot if resource.physical_id().is_empty() => RemovalPolicy::Delete,
-            policy => policy,
-        }
-    }
-
-    async fn remove(&self, resource: &mut Resource, policy: RemovalPolicy) -> Result<()> {
+    /// Takes a resource out of the stack, and deletes it if the gate clears that.
+    async fn remove(&self, resource: &mut Resource, kept: &[Resource]) -> Result<()> {
+        let Some(clearance) = self.clear_for_deletion(resource, kept).await? else {
+            return self.retain(resource).await;
+        };
         let provider = Provider::of(&resource.deployed.kind);
-        if policy == RemovalPolicy::Retain || resource.status == Status::CreateSkipped {
-            if let Provider::Nested = provider {
-                self.release_nested(resource).await?;
-            }
-            return Ok(self.report(resource, Status::DeleteSkipped, None).await?);
-        }
         self.report(resource, Status::DeleteInProgress, None)
             .await?;
-        match self.delete(provider, resource, policy).await {
+        match self.delete(provider, resource, clearance).await {
             Ok(()) => self.report(resource, Status::DeleteComplete, None).await?,
             Err(error) if self.may_skip(provider, resource) => {
                 self.report(resource, Status::DeleteSkipped, Some(error.reason()?))
@@ -161,5 +139,12 @@ impl Job<'_> {
             Err(error) => return Err(error),
         }
         Ok(())
+    }
+
+    async fn retain(&self, resource: &mut Resource) -> Result<()> {
+        if let Provider::Nested = Provider::of(&resource.deployed.kind) {
+            self.release_nested(resource).await?;
+        }
+        Ok(self.report(resource, Status::DeleteSkipped, None).await?)
     }
 }

@@ -1,18 +1,67 @@
 //! Brings each resource in line with the stack's template, for a creation, an update or a rollback. It deletes nothing that existed
 //! before.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use quorate_control::Txn;
 use quorate_templates::types::ResourceType;
-use quorate_templates::value::{differing, is_same};
-use quorate_templates::{Declared, Deployed};
+use quorate_templates::value::is_same;
+use quorate_templates::{Attributes, Declared, Schedule, Template, UpdateAction};
 use serde_json::{Value, json};
 
 use super::job::Job;
 use super::provider::Provider;
 use crate::error::{Result, failed};
-use crate::model::{Resource, Status};
+use crate::model::{NOT_ROLLED_BACK, Resource, Status};
+
+/// The resources of a stack that this run has deployed.
+#[derive(Default)]
+struct Progress {
+    attributes: BTreeMap<String, Attributes>,
+    record_ids: BTreeMap<String, String>,
+    /// The parameter groups that this operation has changed, and the clusters that use them.
+    retuned: BTreeSet<String>,
+}
+
+/// One resource's part in a deployment.
+struct Assignment<'t> {
+    declared: &'t Declared,
+    position: usize,
+    properties: Result<Value>,
+    /// The records of the logical id. It has several while it is being replaced.
+    records: Vec<Resource>,
+    depends_on: BTreeSet<String>,
+    /// Whether this operation has changed a parameter group that the resource uses.
+    is_retuned: bool,
+}
+
+impl Progress {
+    fn assign<'t>(
+        &self,
+        template: &Template<'_>,
+        (position, declared): (usize, &'t Declared),
+        records: Vec<Resource>,
+    ) -> Assignment<'t> {
+        let properties = if declared.kind.starts_with("AWS::Serverless::") {
+            Ok(json!({}))
+        } else {
+            template.properties(&declared.id, &self.attributes)
+        };
+        let dependencies = declared.depends_on.iter();
+        Assignment {
+            declared,
+            position,
+            properties: properties.map_err(Into::into),
+            records,
+            is_retuned: !declared.depends_on.is_disjoint(&self.retuned),
+            depends_on: dependencies
+                .filter_map(|id| self.record_ids.get(id).cloned())
+                .collect(),
+        }
+    }
+}
 
 impl Job<'_> {
     pub(super) async fn converge(&mut self) -> Result<()> {
@@ -26,33 +75,12 @@ impl Job<'_> {
                 .commit(Txn::new().hold(&self.stored))
                 .await?;
         }
-        let mut resources = self.region.resources(self.stack())?;
-        let mut attributes = BTreeMap::new();
-        for (position, declared) in template.resources.iter().enumerate() {
-            self.check_deadline()?;
-            let id = &declared.id;
-            let properties = if declared.kind.starts_with("AWS::Serverless::") {
-                Ok(json!({}))
-            } else {
-                template.properties(id, &attributes)
-            };
-            let properties = properties.map_err(|error| failed(format!("{id}: {error}")))?;
-            let mut resource = self
-                .choose(declared, &properties, resources.remove(id))
-                .await?;
-            resource.definition.clone_from(&definition.id);
-            resource.position = position;
-            resource.depends_on = declared
-                .depends_on
-                .iter()
-                .filter_map(|id| Some(resources.get(id)?.id.clone()))
-                .collect();
-            resource.deployed.on_delete = declared.on_delete;
-            resource.deployed.on_replace = declared.on_replace;
-            Box::pin(self.deploy(declared, properties, &mut resource)).await?;
-            attributes.insert(id.clone(), resource.deployed.attributes.clone());
-            resources.insert(id.clone(), resource);
+        for (id, resource) in self.region.resources(self.stack())? {
+            if !template.resources.iter().any(|declared| declared.id == id) {
+                self.check_policy(UpdateAction::Delete, &resource)?;
+            }
         }
+        let attributes = self.deploy_all(&template).await?;
         let outputs = template.outputs(&attributes)?;
         self.region.check_exports(self.stack(), &outputs)?;
         self.stored.record.outputs = outputs;
@@ -60,119 +88,156 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Returns the existing resource if it can be updated in place, or else the record of a new one.
-    async fn choose(
-        &self,
-        declared: &Declared,
-        properties: &Value,
-        present: Option<Resource>,
-    ) -> Result<Resource> {
-        let id = &declared.id;
-        let own = ResourceType::named(&declared.kind);
-        let mut new = Resource {
-            id: self.stack().new_record_id(),
-            logical_id: id.clone(),
-            deployed: Deployed {
-                kind: declared.kind.clone(),
-                properties: properties.clone(),
-                ..Deployed::default()
-            },
-            ..Resource::default()
-        };
-        let stem = format!("{:.24}-{id:.64}", self.stack().name);
-        new.identity.name = own.map_or_else(
-            || format!("{stem:.36}-{}", new.suffix()),
-            |own| own.name_for(properties, &stem, new.suffix()),
-        );
-        let Some(present) = present else {
-            return Ok(new);
-        };
-        if present.deployed.kind != declared.kind {
-            return Err(failed(format!(
-                "{id}: Update of resource type is not permitted."
-            )));
+    /// Deploys independent resources side by side. After a failure, those that have begun come to their end.
+    async fn deploy_all(&self, template: &Template<'_>) -> Result<BTreeMap<String, Attributes>> {
+        let mut records = self.region.records_by_logical_id(self.stack())?;
+        let mut schedule = Schedule::new(&template.resources);
+        let mut running = FuturesUnordered::new();
+        let mut progress = Progress::default();
+        let mut failures = Vec::new();
+        loop {
+            // A rollback puts back as much as it can.
+            while (failures.is_empty() || self.is_rollback())
+                && let Some(next) = schedule.start()
+            {
+                let own = records.remove(&next.1.id).unwrap_or_default();
+                let assignment = progress.assign(template, next, own);
+                let (declared, is_retuned) = (assignment.declared, assignment.is_retuned);
+                let deployment = Box::pin(self.deploy(assignment));
+                running.push(async move { (declared, is_retuned, deployment.await) });
+            }
+            let Some((declared, is_retuned, outcome)) = running.next().await else {
+                break;
+            };
+            schedule.end(declared, outcome.is_ok());
+            let id = &declared.id;
+            match outcome {
+                Ok(resource) => {
+                    let own = ResourceType::named(&declared.kind);
+                    if (own.is_some_and(ResourceType::is_parameter_group)
+                        && self.stack().has_just_updated(&resource))
+                        || (is_retuned
+                            && own.is_some_and(|own| own.parameter_group_property().is_some()))
+                    {
+                        progress.retuned.insert(id.clone());
+                    }
+                    progress.record_ids.insert(id.clone(), resource.id);
+                    progress
+                        .attributes
+                        .insert(id.clone(), resource.deployed.attributes);
+                }
+                Err(error) => failures.push(format!("{id}: {}", error.reason()?)),
+            }
         }
-        let cause = differing(&present.deployed.properties, properties)
-            .find(|name| own.is_some_and(|own| own.forces_replacement(name)));
-        let Some(cause) = cause.filter(|_| !self.stack().operation.passed_over.contains(id)) else {
-            return Ok(present);
-        };
-        let exists = !present.applied.is_null() || present.sent.is_some();
-        if exists && present.identity.name == new.identity.name {
-            return Err(failed(format!(
-                "{id}: CloudFormation cannot update a stack when a custom-named resource requires replacing, as {cause} does. Rename {} and update the stack again.",
-                new.identity.name
-            )));
+        if failures.is_empty() {
+            Ok(progress.attributes)
+        } else {
+            Err(failed(failures.join(" ")))
         }
-        if self.stack().status == Status::UpdateRollbackInProgress
-            && own.is_some_and(|own| own.holds_data)
-        {
-            return Err(failed(format!(
-                "{id}: The rollback would replace it, because {cause} has changed."
-            )));
-        }
-        self.save(&Resource {
-            definition: String::new(),
-            ..present
-        })
-        .await?;
-        Ok(new)
     }
 
-    async fn deploy(
-        &self,
-        declared: &Declared,
-        properties: Value,
-        resource: &mut Resource,
-    ) -> Result<()> {
+    async fn deploy(&self, assignment: Assignment<'_>) -> Result<Resource> {
+        self.check_deadline()?;
+        let (declared, properties) = (assignment.declared, assignment.properties?);
+        let mut resource = self
+            .choose(declared, &properties, assignment.records)
+            .await?;
+        let is_passed_over = self.stack().operation.passed_over.contains(&declared.id);
         let provider = Provider::of(&declared.kind);
-        let is_unchanged = is_same(&resource.deployed.properties, &properties)
-            && declared
-                .attributes
-                .iter()
-                .all(|name| resource.deployed.attributes.contains_key(name));
-        let is_settled = match resource.status {
-            Status::CreateComplete | Status::UpdateComplete => {
-                self.is_current(provider, resource)?
-            }
-            Status::CreateSkipped => {
-                self.region.skips_other_types
-                    || self.stack().status == Status::UpdateRollbackInProgress
-            }
-            _ => false,
-        };
-        if (is_unchanged && is_settled) || self.stack().operation.passed_over.contains(&declared.id)
-        {
+        let is_edited = !is_same(&resource.deployed.properties, &properties);
+        let restarts = assignment.is_retuned
+            && !is_passed_over
+            && self.lacks_parameters(provider, &resource).await?;
+        if is_edited || restarts {
+            self.check_policy(UpdateAction::Modify, &resource)?;
+        }
+        resource.definition.clone_from(&self.stack().definition);
+        resource.position = assignment.position;
+        resource.depends_on = assignment.depends_on;
+        resource.deployed.on_delete = declared.on_delete;
+        resource.deployed.on_replace = declared.on_replace;
+        if is_passed_over {
+            self.pass_over(properties, &mut resource).await?;
+        } else if is_edited || restarts || !self.is_settled(provider, declared, &resource)? {
+            resource.deployed.properties = properties;
+            self.apply_and_report(provider, declared, &mut resource, assignment.is_retuned)
+                .await?;
+        } else {
+            self.save(&resource).await?;
+        }
+        Ok(resource)
+    }
+
+    /// Whether a resource with unchanged properties needs no call.
+    fn is_settled(
+        &self,
+        provider: Provider,
+        declared: &Declared,
+        resource: &Resource,
+    ) -> Result<bool> {
+        let is_known = |name| resource.deployed.attributes.contains_key(name);
+        Ok(declared.attributes.iter().all(is_known)
+            && match resource.status {
+                Status::CreateComplete | Status::UpdateComplete => {
+                    self.is_current(provider, resource)?
+                }
+                Status::CreateSkipped => self.region.skips_other_types || self.is_rollback(),
+                _ => false,
+            })
+    }
+
+    /// Leaves a resource that a rollback skips as it is. As at AWS, it counts as rolled back, so that it blocks no later update.
+    async fn pass_over(&self, properties: Value, resource: &mut Resource) -> Result<()> {
+        let provider = Provider::of(&resource.deployed.kind);
+        if resource.applied.is_null() || matches!(provider, Provider::Nested) {
             return Ok(self.save(resource).await?);
         }
-        let is_new = resource.applied.is_null() || resource.status == Status::CreateInProgress;
-        let [begun, complete, failure] = if is_new {
-            [
-                Status::CreateInProgress,
-                Status::CreateComplete,
-                Status::CreateFailed,
-            ]
-        } else {
-            [
-                Status::UpdateInProgress,
-                Status::UpdateComplete,
-                Status::UpdateFailed,
-            ]
-        };
         resource.deployed.properties = properties;
+        resource.sent = None;
+        if let Provider::Own(own) = provider {
+            resource.wanted = self.settings(own, resource)?;
+            resource.applied = resource.wanted.clone();
+        }
+        let reason = format!("{NOT_ROLLED_BACK}: it was in ResourcesToSkip.");
+        Ok(self
+            .report(resource, Status::UpdateComplete, Some(reason))
+            .await?)
+    }
+
+    async fn apply_and_report(
+        &self,
+        provider: Provider,
+        declared: &Declared,
+        resource: &mut Resource,
+        is_retuned: bool,
+    ) -> Result<()> {
+        use Status::*;
+        let is_new = resource.applied.is_null() || resource.status == CreateInProgress;
+        let [begun, complete, failure] = if is_new {
+            [CreateInProgress, CreateComplete, CreateFailed]
+        } else {
+            [UpdateInProgress, UpdateComplete, UpdateFailed]
+        };
         self.report(resource, begun, None).await?;
-        let Err(error) = self.apply(provider, declared, resource).await else {
+        let Err(error) = self.apply(provider, declared, resource, is_retuned).await else {
             let remark = resource.reason.take();
             return Ok(self.report(resource, complete, remark).await?);
         };
         let reason = error.reason()?;
-        if is_new && self.may_skip(provider, resource) {
-            self.skip(provider, declared, resource).await?;
-            return Ok(self
-                .report(resource, Status::CreateSkipped, Some(reason))
-                .await?);
-        }
-        self.report(resource, failure, Some(reason.clone())).await?;
-        Err(failed(format!("{}: {reason}", declared.id)))
+        let (status, shown) = match provider {
+            _ if is_new && self.may_skip_creation(provider, resource, &reason) => {
+                self.skip(provider, declared, resource).await?;
+                (CreateSkipped, reason)
+            }
+            Provider::Other if self.region.skips_other_types => {
+                self.add_placeholders(declared, resource);
+                (complete, format!("Skipped the update: {reason}"))
+            }
+            _ => {
+                self.report(resource, failure, Some(reason.clone())).await?;
+                return Err(failed(reason));
+            }
+        };
+        Ok(self.report(resource, status, Some(shown)).await?)
     }
 }

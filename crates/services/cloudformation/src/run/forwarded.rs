@@ -4,12 +4,13 @@
 use std::time::{Duration, Instant};
 
 use quorate_sdk::{Client, Route};
+use quorate_templates::value::is_same;
 use quorate_templates::{Declared, REF};
 use quorate_wire::client::{at, text};
 use serde_json::{Value, json};
 
 use super::job::Job;
-use crate::error::{Result, failed};
+use crate::error::{Failure, Result, failed};
 use crate::model::Resource;
 use crate::references::resolve;
 
@@ -58,6 +59,39 @@ impl Job<'_> {
         declared: &Declared,
         resource: &mut Resource,
     ) -> Result<()> {
+        let stack = match self.deploy_forwarded(declared, resource).await {
+            // The endpoint has refused the update as well, so there is nothing to put back.
+            Err(Failure::Template(_))
+                if self.is_rollback()
+                    && is_same(&resource.applied, &resource.deployed.properties) =>
+            {
+                return Ok(());
+            }
+            outcome => outcome?,
+        };
+        resource.applied = resource.deployed.properties.clone();
+        let missing = read_attributes(&stack, declared, resource);
+        if !missing.is_empty() {
+            let reason = format!(
+                "The forwarded endpoint has no attribute {} for {}.",
+                missing.join(", "),
+                declared.kind
+            );
+            if !self.region.skips_other_types {
+                return Err(failed(reason));
+            }
+            resource.reason = Some(format!("Skipped in part: {reason}"));
+            self.add_placeholders(declared, resource);
+        }
+        Ok(())
+    }
+
+    /// Creates or updates the resource's stack at the forwarded endpoint, and describes it.
+    async fn deploy_forwarded(
+        &self,
+        declared: &Declared,
+        resource: &mut Resource,
+    ) -> Result<Value> {
         let kind = &declared.kind;
         // Refuse custom resources: an emulator that cannot run their Lambda function would wait for its answer forever.
         if self.region.skips_other_types
@@ -120,8 +154,7 @@ impl Job<'_> {
                 "The forwarded endpoint does not offer the type {kind}. The setting `skip_other_types` leaves it out."
             )));
         }
-        resource.applied = json!({});
-        read_attributes(&stack, declared, resource)
+        Ok(stack)
     }
 
     pub(super) async fn delete_forwarded(&self, resource: &Resource) -> Result<()> {
@@ -164,8 +197,13 @@ fn template(declared: &Declared, resource: &Resource) -> Value {
     json!({ "Resources": { ID: own }, "Outputs": Value::from_iter(outputs) })
 }
 
-fn read_attributes(stack: &Value, declared: &Declared, resource: &mut Resource) -> Result<()> {
-    let kind = &declared.kind;
+/// Sets a resource's attributes from its stack's outputs, and returns the names of those that it lacks.
+fn read_attributes<'d>(
+    stack: &Value,
+    declared: &'d Declared,
+    resource: &mut Resource,
+) -> Vec<&'d str> {
+    let mut missing = Vec::new();
     let outputs = at(stack, "Outputs.member");
     for (number, name) in declared.attributes.iter().enumerate() {
         let value = outputs
@@ -180,15 +218,21 @@ fn read_attributes(stack: &Value, declared: &Declared, resource: &mut Resource) 
         let value = value
             .filter(|value| !value.contains("Fn::GetAtt") && !value.starts_with("<moto."))
             .or((name == REF).then(|| own_name.to_owned()));
-        let value = value.ok_or_else(|| {
-            failed(format!(
-                "The forwarded endpoint has no attribute {name} for {kind}."
-            ))
-        })?;
-        resource
-            .deployed
-            .attributes
-            .insert(name.clone(), value.into());
+        match value {
+            Some(value) => drop(
+                resource
+                    .deployed
+                    .attributes
+                    .insert(name.clone(), output_value(value)),
+            ),
+            None => missing.push(name.as_str()),
+        }
     }
-    Ok(())
+    missing
+}
+
+/// An output's value. moto writes a list as Python does.
+fn output_value(text: String) -> Value {
+    let list = serde_json::from_str::<Vec<String>>(&text.replace('\'', "\""));
+    list.map_or(Value::String(text), Value::from)
 }

@@ -9,7 +9,7 @@ use quorate_control::{CatalogError, Stored, Txn, View};
 use quorate_sdk::{Client, Jobs};
 use serde_json::Value;
 
-use crate::error::{Result, failed};
+use crate::error::{Failure, Result, failed};
 use crate::model::{Resource, Stack, Status};
 use crate::region::StackRegion;
 
@@ -66,6 +66,10 @@ impl<'a> Job<'a> {
 
     pub(super) fn stack(&self) -> &Stack {
         &self.stored.record
+    }
+
+    pub(super) fn is_rollback(&self) -> bool {
+        self.stack().status == Status::UpdateRollbackInProgress
     }
 
     pub(super) async fn commit(&self, txn: Txn) -> Result<(), CatalogError> {
@@ -157,15 +161,28 @@ impl<'a> Job<'a> {
         operation: &str,
         input: &Value,
     ) -> Result<Option<Value>> {
+        let call = || async {
+            match client.call(api, operation, input).await {
+                Err(error) if error.is_not_found() => Ok(None),
+                answer => Ok(Some(answer?)),
+            }
+        };
+        self.despite_outages(call).await
+    }
+
+    /// Repeats reads while their API is unavailable.
+    pub(super) async fn despite_outages<T, F: Future<Output = Result<T>>>(
+        &self,
+        read: impl Fn() -> F,
+    ) -> Result<T> {
         let since = Instant::now();
         loop {
-            match client.call(api, operation, input).await {
-                Err(error) if error.is_not_found() => return Ok(None),
-                Err(error) if error.is_transient() && since.elapsed() < OUTAGE_MAX => {
-                    self.pause(since, Duration::MAX).await?
-                }
-                answer => return Ok(Some(answer?)),
+            match read().await {
+                Err(Failure::Api(error))
+                    if error.is_transient() && since.elapsed() < OUTAGE_MAX => {}
+                answer => return answer,
             }
+            self.pause(since, Duration::MAX).await?;
         }
     }
 }

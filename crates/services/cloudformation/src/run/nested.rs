@@ -9,12 +9,12 @@ use serde_json::json;
 use super::job::Job;
 use crate::definition::{fetch, prepare};
 use crate::error::{Result, failed};
-use crate::model::{Definition, OnFailure, Operation, Resource, Stack, Status};
+use crate::model::{Definition, Imports, OnFailure, Operation, Resource, Stack, Status};
 
 const DEPTH_MAX: usize = 8;
 
 impl Job<'_> {
-    fn inherited_operation(&self, resource: &Resource) -> Operation {
+    fn inherited_operation(&self, resource: &Resource, child: &Stack) -> Operation {
         let own = &self.stack().operation;
         let prefix = format!("{}.", resource.identity.name);
         let passed_over = own
@@ -25,6 +25,9 @@ impl Job<'_> {
         Operation {
             on_failure: OnFailure::DoNothing,
             change_set: None,
+            policy: child.policy.clone(),
+            imports: Imports::new(),
+            is_import: false,
             passed_over: passed_over.collect(),
             ..own.clone()
         }
@@ -36,13 +39,13 @@ impl Job<'_> {
             .find(&resource.identity.name)?
             .filter(|child| child.record.ancestors.last() == Some(&self.stack().arn));
         Ok(stored.map(|mut stored| {
-            stored.record.operation = self.inherited_operation(resource);
+            stored.record.operation = self.inherited_operation(resource, &stored.record);
             Job::new(self.region, stored)
         }))
     }
 
     pub(super) async fn apply_nested(&self, resource: &mut Resource) -> Result<()> {
-        let is_rollback = self.stack().status == Status::UpdateRollbackInProgress;
+        let is_rollback = self.is_rollback();
         if !is_rollback {
             self.begin_nested(resource).await?;
         }
@@ -148,7 +151,7 @@ impl Job<'_> {
             .chain([&self.stack().arn])
             .cloned()
             .collect();
-        child.operation = self.inherited_operation(resource);
+        child.operation = self.inherited_operation(resource, &child);
         child.definition = child.new_record_id();
         let txn = txn.put(&child.definition, &definition);
         Ok(self

@@ -4,7 +4,10 @@ use quorate_base::{Boxed, UnixMillis};
 use quorate_control::{CatalogError, Record, Stored, Txn};
 
 use super::job::Job;
-use crate::model::{ChangeSet, Definition, Event, OnFailure, Resource, Stack, StackName, Status};
+use crate::drift::{DriftDetection, ResourceDrift};
+use crate::model::{
+    ChangeSet, Definition, Event, NOT_ROLLED_BACK, OnFailure, Resource, Stack, StackName, Status,
+};
 
 const EVENTS_MAX: usize = 5_000;
 const DELETED_STACKS_MAX: usize = 50;
@@ -13,6 +16,13 @@ fn discard<R: Record>(txn: Txn, records: impl IntoIterator<Item = Stored<R>>) ->
     records
         .into_iter()
         .fold(txn, |txn, record| txn.discard::<R>(&record.id))
+}
+
+fn joined(reasons: [Option<String>; 2]) -> Option<String> {
+    reasons
+        .into_iter()
+        .flatten()
+        .reduce(|first, second| format!("{first} {second}"))
 }
 
 impl Job<'_> {
@@ -62,9 +72,11 @@ impl Job<'_> {
         };
         let reason = match next {
             // Keep the rollback's cause as the status reason.
-            RollbackComplete | UpdateRollbackCompleteCleanupInProgress | UpdateRollbackComplete => {
-                reason.or(self.stack().reason.clone())
+            RollbackComplete => self.stack().reason.clone(),
+            UpdateRollbackCompleteCleanupInProgress => {
+                joined([self.stack().reason.clone(), self.not_rolled_back()?])
             }
+            UpdateRollbackComplete => joined([self.stack().reason.clone(), reason]),
             CreateComplete | UpdateComplete => reason.or(self.skipped()?),
             _ => reason,
         };
@@ -76,11 +88,28 @@ impl Job<'_> {
         self.enter(next, reason, txn).await
     }
 
+    fn not_rolled_back(&self) -> Result<Option<String>, CatalogError> {
+        let all = self.region.resources(self.stack())?.into_values();
+        let remarks = all
+            .filter(|it| self.stack().has_just_updated(it))
+            .filter_map(|it| {
+                let reason = it
+                    .reason
+                    .filter(|reason| reason.starts_with(NOT_ROLLED_BACK))?;
+                Some(format!("{}: {reason}", it.logical_id))
+            });
+        Ok(remarks.reduce(|all, next| format!("{all:.2000} {next}")))
+    }
+
     fn skipped(&self) -> Result<Option<String>, CatalogError> {
         let all = self.region.resources(self.stack())?.into_values();
         let ids = Vec::from_iter(
-            all.filter(|resource| resource.reason.is_some())
-                .map(|resource| resource.logical_id),
+            all.filter(|it| {
+                it.reason
+                    .as_ref()
+                    .is_some_and(|reason| !reason.starts_with(NOT_ROLLED_BACK))
+            })
+            .map(|resource| resource.logical_id),
         );
         Ok((!ids.is_empty())
             .then(|| format!("Skipped, wholly or in part: {:.2000}", ids.join(", "))))
@@ -94,12 +123,13 @@ impl Job<'_> {
         let new = stack
             .records::<Resource>(view)?
             .into_iter()
-            .filter(|it| !it.record.is_stable);
+            .filter(|it| !it.record.is_stable || it.record.undo.is_some());
         let txn = new.fold(Txn::new(), |txn, it| {
             txn.put(
                 &it.id,
                 &Resource {
                     is_stable: true,
+                    undo: None,
                     ..it.record
                 },
             )
@@ -130,6 +160,8 @@ impl Job<'_> {
         let mut txn = Txn::new().discard::<StackName>(&stack.name);
         txn = discard(txn, stack.records::<Definition>(view)?);
         txn = discard(txn, stack.records::<ChangeSet>(view)?);
+        txn = discard(txn, stack.records::<DriftDetection>(view)?);
+        txn = discard(txn, stack.records::<ResourceDrift>(view)?);
         let mut deleted = view.select(|other: &Stack| other.deleted_at.is_some())?;
         deleted.sort_by_key(|other| other.record.deleted_at);
         for old in deleted.iter().rev().skip(DELETED_STACKS_MAX) {

@@ -2,10 +2,11 @@
 
 use quorate_templates::types::{Identity, ResourceType};
 use quorate_templates::value::{set, text};
-use quorate_templates::{Declared, REF, RemovalPolicy};
+use quorate_templates::{Declared, REF, SKIPPED};
 use quorate_wire::client::texts;
 use serde_json::{Value, json};
 
+use super::gate::Clearance;
 use super::job::Job;
 use crate::error::{Result, failed};
 use crate::model::{Resource, STACK_TYPE};
@@ -19,8 +20,6 @@ const NEVER_FORWARDED: [&str; 5] = [
     "AWS::Serverless::",
     "Custom::DynamoDBReplica",
 ];
-/// The marker in every free-text attribute of a skipped resource.
-const SKIPPED: &str = "skipped-";
 
 #[derive(Clone, Copy)]
 pub(super) enum Provider {
@@ -59,10 +58,11 @@ impl Job<'_> {
         provider: Provider,
         declared: &Declared,
         resource: &mut Resource,
+        is_retuned: bool,
     ) -> Result<()> {
         let kind = &declared.kind;
         let id = match provider {
-            Provider::Own(own) => return Box::pin(self.apply_own(own, resource)).await,
+            Provider::Own(own) => return Box::pin(self.apply_own(own, resource, is_retuned)).await,
             Provider::Nested => return Box::pin(self.apply_nested(resource)).await,
             Provider::SecretAttachment => {
                 Box::pin(self.attach_secret(&resource.deployed.properties)).await?
@@ -98,10 +98,10 @@ impl Job<'_> {
         &self,
         provider: Provider,
         resource: &mut Resource,
-        policy: RemovalPolicy,
+        clearance: Clearance,
     ) -> Result<()> {
         match provider {
-            Provider::Own(own) => Box::pin(self.delete_own(own, resource, policy)).await,
+            Provider::Own(own) => Box::pin(self.delete_own(own, resource, clearance)).await,
             Provider::Nested => Box::pin(self.delete_nested(resource)).await,
             Provider::Other if resource.identity.id.is_some() => {
                 Box::pin(self.delete_forwarded(resource)).await
@@ -125,15 +125,30 @@ impl Job<'_> {
             }
     }
 
-    /// Marks a resource as skipped, and removes the remains of its failed creation. Its attributes become placeholders in the forms
-    /// that Quorate's APIs accept.
+    /// Whether a creation that failed for this reason is skipped. A mapping's own mistakes are not.
+    pub(super) fn may_skip_creation(
+        &self,
+        provider: Provider,
+        resource: &Resource,
+        reason: &str,
+    ) -> bool {
+        let is_mapping = matches!(provider, Provider::Own(own) if own.api == "lambda");
+        let is_own_mistake =
+            reason.contains("InvalidParameterValue") && self.client.endpoints.forwards("lambda");
+        let is_of_other_source =
+            !text(&resource.deployed.properties["EventSourceArn"]).contains(":dynamodb:");
+        self.may_skip(provider, resource)
+            && (!is_mapping || !is_own_mistake || is_of_other_source || reason.contains(SKIPPED))
+    }
+
+    /// Marks a resource as skipped, and removes the remains of its failed creation.
     pub(super) async fn skip(
         &self,
         provider: Provider,
         declared: &Declared,
         resource: &mut Resource,
     ) -> Result<()> {
-        if let Err(error) = self.delete(provider, resource, RemovalPolicy::Delete).await {
+        if let Err(error) = self.delete(provider, resource, Clearance::OF_REMAINS).await {
             let reason = error.reason()?;
             tracing::info!(
                 resource = resource.identity.name,
@@ -142,6 +157,13 @@ impl Job<'_> {
             );
         }
         resource.applied = Value::Null;
+        resource.deployed.attributes.clear();
+        self.add_placeholders(declared, resource);
+        Ok(())
+    }
+
+    /// Gives the attributes that a resource lacks placeholders, in the forms that Quorate's APIs accept.
+    pub(super) fn add_placeholders(&self, declared: &Declared, resource: &mut Resource) {
         let mut words = declared.kind.split("::").skip(1);
         let service = words.next().unwrap_or_default().to_lowercase();
         let noun = words.next().unwrap_or_default();
@@ -161,9 +183,9 @@ impl Job<'_> {
             resource
                 .deployed
                 .attributes
-                .insert(attribute.clone(), value.into());
+                .entry(attribute.clone())
+                .or_insert(value.into());
         }
-        Ok(())
     }
 
     /// Adds a database's address to a secret, and returns the secret's ARN.

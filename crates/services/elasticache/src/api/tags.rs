@@ -21,7 +21,7 @@ pub(crate) async fn add(context: &Context<'_>) -> Reply {
 
 /// `RemoveTagsFromResource`.
 pub(crate) async fn remove(context: &Context<'_>) -> Reply {
-    let keys = context.params.list("TagKeys", "member");
+    let keys = quorate_wire::tags::read_tag_keys(&context.params)?;
     let edit = |tags: &mut Vec<Tag>| {
         for &key in &keys {
             let before = tags.len();

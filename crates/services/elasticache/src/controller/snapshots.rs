@@ -141,7 +141,7 @@ pub(crate) fn plan_daily(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         created_at: world.now,
         shards: Vec::new(),
         takers: BTreeMap::new(),
-        tags: cache.tags.clone(),
+        tags: quorate_wire::tags::users_tags(&cache.tags),
         taken_from: None,
         export_to: None,
         cache_created_at: Some(cache.created_at),

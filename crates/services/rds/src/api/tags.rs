@@ -2,7 +2,7 @@
 
 use quorate_base::Arn;
 use quorate_control::{Record, Stored, Txn, retry};
-use quorate_wire::tags::{check_tag_count, put_tags, tag_list};
+use quorate_wire::tags::{check_tag_count, put_tags, read_tag_keys, tag_list};
 
 use crate::api::clusters::multi_az;
 use crate::api::instance::Fleet;
@@ -28,7 +28,7 @@ pub(crate) async fn add(context: &Context<'_>) -> Reply {
 
 /// `RemoveTagsFromResource`.
 pub(crate) async fn remove(context: &Context<'_>) -> Reply {
-    let keys = context.params.list("TagKeys", "member");
+    let keys = read_tag_keys(&context.params)?;
     let edit = |tags: &mut Tags| tags.retain(|tag| !keys.contains(&tag.key.as_str()));
     visit(context, Some(&edit)).await?;
     Ok(Vec::new())

@@ -248,7 +248,7 @@ pub(super) fn ordered_snapshot(
     let tags = instance
         .settings
         .copy_tags_to_snapshot
-        .then(|| instance.tags.clone());
+        .then(|| quorate_wire::tags::users_tags(&instance.tags));
     let snapshot = Snapshot {
         automated: true,
         tags: tags.unwrap_or_default(),

@@ -59,6 +59,6 @@ pub use trial::{ChecksumOrder, ChecksumOutcome, Proved, TakenChecksums, Trial};
 pub use upgrade::{MajorUpgrade, UpgradeStage};
 
 pub use quorate_engines::LogPlace;
-pub use quorate_wire::tags::Tag;
+pub use quorate_wire::tags::{Tag, users_tags};
 
 pub use crate::offerings::{ParameterContext, ParameterSpec, PasswordVerifier};

@@ -48,7 +48,7 @@ impl Request<'_> {
             !change
                 .added
                 .keys()
-                .any(|key| key.to_ascii_lowercase().starts_with("aws:")),
+                .any(|key| quorate_wire::tags::is_reserved(key)),
             || "Tags that begin with aws: are reserved.".into(),
         )?;
         record.tags = Some(change.apply(&record.tags.or(inherited).unwrap_or_default())?);

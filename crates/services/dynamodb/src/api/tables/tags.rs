@@ -25,7 +25,13 @@ pub(super) async fn tag(context: &Context<'_>, body: &Body<'_>) -> Result<Value,
     change_resource(context, &resource, |record| {
         settled(resource.name, record)?;
         record.tags.extend(tags.clone());
-        if record.tags.len() > rules::TAGS_MAX {
+        if record
+            .tags
+            .keys()
+            .filter(|key| !key.starts_with("aws:"))
+            .count()
+            > rules::TAGS_MAX
+        {
             return Err(rules::too_many_tags());
         }
         Ok(())
@@ -52,6 +58,11 @@ pub(super) async fn untag(context: &Context<'_>, body: &Body<'_>) -> Result<Valu
         .into_iter()
         .map(rules::tag_key)
         .collect::<Result<_, _>>()?;
+    if let Some(key) = keys.iter().find(|key| key.starts_with("aws:")) {
+        return Err(ApiError::validation(format!(
+            "Tag Key cannot be prefixed with aws:, Key: {key}"
+        )));
+    }
     change_resource(context, &resource, |record| {
         settled(resource.name, record)?;
         for key in &keys {

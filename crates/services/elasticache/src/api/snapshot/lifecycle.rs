@@ -120,7 +120,7 @@ pub(crate) async fn intent(
         created_at: UnixMillis::now(),
         shards: Vec::new(),
         takers: BTreeMap::new(),
-        tags: cache.tags.clone(),
+        tags: quorate_wire::tags::users_tags(&cache.tags),
         taken_from: None,
         export_to: None,
         cache_created_at: Some(cache.created_at),

@@ -48,7 +48,7 @@ pub(crate) async fn intent(
     let id = read::free_id(context, parameter, name).await?;
     // The request's tags replace the instance's.
     let own_tags = if instance.settings.copy_tags_to_snapshot && tags.is_empty() {
-        &instance.tags
+        &quorate_wire::tags::users_tags(&instance.tags)
     } else {
         tags
     };

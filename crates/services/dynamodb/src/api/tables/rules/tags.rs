@@ -29,7 +29,7 @@ pub(in crate::api::tables) fn tags(
         if !is_plain(key) {
             return Err(invalid_key(key));
         }
-        if key.starts_with("aws:") {
+        if key.starts_with("aws:") && quorate_wire::tags::is_reserved(key) {
             return Err(ApiError::validation(format!(
                 "Tag Key cannot be prefixed with aws:, Key: {key}"
             )));

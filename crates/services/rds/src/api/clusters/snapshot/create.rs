@@ -54,7 +54,7 @@ pub(crate) async fn intent(
     let id = free_id(context, parameter, name).await?;
     // The request's tags replace the cluster's.
     let own_tags = if cluster.settings.copy_tags_to_snapshot && tags.is_empty() {
-        &cluster.tags
+        &quorate_wire::tags::users_tags(&cluster.tags)
     } else {
         tags
     };

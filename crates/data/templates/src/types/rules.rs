@@ -1,0 +1,165 @@
+//! The facts about single properties, which change sets, updates, rollbacks and drift detection all read.
+//!
+//! They follow AWS's schemas, its handlers for RDS, and its template reference. Where those are silent, a rule keeps the data.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::table::{Call, ResourceType};
+use super::tables;
+use crate::value::{differing, is_off, is_same, is_true, items, text};
+
+/// The properties that hold passwords and the like. Their dynamic references are resolved for each call, and never stored.
+const SECRET_PROPERTIES: [&str; 7] = [
+    "AuthToken",
+    "AuthenticationMode",
+    "GenerateSecretString",
+    "MasterUserPassword",
+    "Passwords",
+    "SecretString",
+    "TdeCredentialPassword",
+];
+
+/// Whether a property's value must stay out of the stack's records and answers.
+#[must_use]
+pub fn is_secret(property: &str) -> bool {
+    SECRET_PROPERTIES.contains(&property)
+}
+
+/// The changes of a property that take a new resource.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum ReplacementRule {
+    Always,
+    /// The property names where the data came from, and may be tidied away.
+    UnlessRemoved,
+    UnlessAdded,
+    UnlessRemovedForMultiAz,
+    /// The type of an attribute in a table's own key, or in a local index's, changes.
+    IfKeyIsRetyped,
+}
+
+/// The values of a property that count as equal.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Equality {
+    #[default]
+    Text,
+    AnyCase,
+    AnyOrder,
+    /// A key's id equals its ARN.
+    KmsKey,
+    /// The live version 15.4 is what 15 asks for.
+    Version,
+}
+
+/// What is known about one setting, beyond the API's parameter of its name.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Rule {
+    /// Without it, the properties that AWS's schema calls create-only replace the resource.
+    replaces: Option<ReplacementRule>,
+    pub(super) equality: Equality,
+    /// The value that the setting gets when a template drops it, as a pattern like [`Call::with`]. Without one, it stays.
+    pub(super) removed: Value,
+    /// Whether no call can bring back a former value, so that a rollback leaves the setting out.
+    pub(super) is_irreversible: bool,
+    /// Whether the setting fits one major version only, and stays when a rollback cannot undo an upgrade.
+    pub(super) follows_version: bool,
+    /// Whether the service may accept a change and give it up later, so that the stack checks the outcome.
+    pub(super) is_verified: bool,
+    /// A setting whose removal must come before a change of this one.
+    pub(super) after: Option<String>,
+    /// The call that shows the setting, if the resource's description does not.
+    pub(super) read: Option<Call>,
+    /// The path of the live value. Without it, that is the setting's name, and the value is unknown if nothing is there.
+    pub(super) live: Option<String>,
+    /// The setting is absent unless these paths have one of these values.
+    pub(super) live_if: BTreeMap<String, Vec<String>>,
+    /// The live value if nothing is at its path.
+    pub(super) unreported: Value,
+    /// The field that identifies an item of a list.
+    pub(super) key: Option<String>,
+    /// Whether the live value cannot be compared with a template's.
+    pub(super) is_opaque: bool,
+    /// Whether the setting only says how the resource began, so that it cannot drift.
+    pub(super) is_origin: bool,
+}
+
+impl Rule {
+    pub(super) fn is_equal(&self, a: &Value, b: &Value) -> bool {
+        let sorted = |list| {
+            let mut all = Vec::from_iter(items(list).iter().map(text));
+            all.sort();
+            all
+        };
+        let key_id = |key| text(key).rsplit(":key/").next().map(str::to_owned);
+        match self.equality {
+            Equality::Text | Equality::Version => is_same(a, b),
+            Equality::AnyCase => text(a).eq_ignore_ascii_case(&text(b)),
+            Equality::AnyOrder => sorted(a) == sorted(b),
+            Equality::KmsKey => key_id(a) == key_id(b),
+        }
+    }
+}
+
+impl ResourceType {
+    pub(super) fn rule(&self, setting: &str) -> &Rule {
+        static PLAIN: LazyLock<Rule> = LazyLock::new(Rule::default);
+        self.rules.get(setting).unwrap_or(&PLAIN)
+    }
+
+    fn setting_of<'a>(&'a self, property: &'a str) -> &'a str {
+        self.rename.get(property).map_or(property, String::as_str)
+    }
+
+    /// The template's name for a setting.
+    #[must_use]
+    pub fn property_of<'a>(&'a self, setting: &'a str) -> &'a str {
+        let renamed = self.rename.iter().find(|(_, name)| *name == setting);
+        renamed.map_or(setting, |(property, _)| property)
+    }
+
+    fn replacement_rule(&self, property: &str) -> Option<ReplacementRule> {
+        let is_create_only = self.schema().create_only.contains(property);
+        let own = self.rule(self.setting_of(property)).replaces;
+        own.or(is_create_only.then_some(ReplacementRule::Always))
+    }
+
+    /// Whether some change of this property takes a new resource.
+    #[must_use]
+    pub fn may_replace(&self, property: &str) -> bool {
+        self.replacement_rule(property).is_some()
+    }
+
+    pub(crate) fn replaces(&self, property: &str, old: &Value, new: &Value) -> bool {
+        let (before, after) = (&old[property], &new[property]);
+        let is_equal = if property == self.name && self.is_lower_case {
+            text(before).eq_ignore_ascii_case(&text(after))
+        } else {
+            self.rule(self.setting_of(property)).is_equal(before, after)
+        };
+        match self.replacement_rule(property).filter(|_| !is_equal) {
+            None => false,
+            Some(ReplacementRule::Always) => true,
+            Some(ReplacementRule::UnlessRemoved) => !is_off(after),
+            Some(ReplacementRule::UnlessAdded) => !is_off(before),
+            Some(ReplacementRule::UnlessRemovedForMultiAz) => {
+                !(is_off(after) && is_true(&new["MultiAZ"]))
+            }
+            Some(ReplacementRule::IfKeyIsRetyped) => tables::is_key_retyped(old, new),
+        }
+    }
+
+    /// The properties whose change from `old` to `new` takes a new resource.
+    pub fn replacement_causes<'a>(
+        &'a self,
+        old: &'a Value,
+        new: &'a Value,
+    ) -> impl Iterator<Item = &'a str> {
+        differing(old, new).filter(move |property| self.replaces(property, old, new))
+    }
+}

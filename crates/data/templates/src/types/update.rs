@@ -1,0 +1,184 @@
+//! Where an update of a resource starts from, and what its rollback aims at.
+//!
+//! A stack's record of the applied settings may be years old. So the settings that an update changes are read from the live
+//! resource first, and a rollback returns to those values.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use super::live::LiveResource;
+use super::table::ResourceType;
+use super::tables;
+use crate::error::Result;
+use crate::value::{differing, fields, is_off, is_same, is_true, set, text};
+
+/// Settings' values by name. Null stands for a value that was absent or not known.
+pub type SettingValues = BTreeMap<String, Value>;
+
+/// The aim of a resource's rollback.
+#[derive(Debug, Clone, PartialEq)]
+pub struct RollbackTarget {
+    /// The settings to apply.
+    pub wanted: Value,
+    /// The settings that cannot be put back, with the values that they keep.
+    pub kept: SettingValues,
+}
+
+/// Whether settings ask for their changes now, and not in the maintenance window.
+#[must_use]
+pub fn applies_immediately(settings: &Value) -> bool {
+    !text(&settings["ApplyImmediately"]).eq_ignore_ascii_case("false")
+}
+
+impl ResourceType {
+    /// Refuses the updates that AWS's handlers refuse, although the service's API could make them.
+    pub fn check_update(&self, applied: &Value, wanted: &Value) -> Result<()> {
+        if self.api == "dynamodb" {
+            tables::check_update(applied, wanted)?;
+        }
+        Ok(())
+    }
+
+    /// Whether a setting is one value, which a call overwrites and none removes.
+    fn is_overwritten(&self, name: &str) -> bool {
+        match self.all_parts().find(|part| part.setting == name) {
+            Some(part) => part.unset.is_none(),
+            None => self.api != "dynamodb" && !self.passive.contains(name),
+        }
+    }
+
+    /// Whether a resource can be given a new value of a setting with a password. A replica has its source's.
+    #[must_use]
+    pub fn takes_secret_again(&self, name: &str, settings: &Value) -> bool {
+        let is_restore =
+            !is_off(&settings["RestoreTime"]) || is_true(&settings["UseLatestRestorableTime"]);
+        let is_replica = !is_restore && !is_off(&settings["SourceDBInstanceIdentifier"]);
+        // A generated secret would be generated again.
+        !is_replica
+            && !(name == "SecretString" && settings[name].is_object())
+            && self
+                .modify
+                .as_ref()
+                .is_some_and(|call| self.parameters(call).contains(name))
+    }
+
+    /// Takes over the spelling of the wanted settings where it makes no difference.
+    pub fn respell(&self, applied: &mut Value, wanted: &Value) {
+        for (name, value) in fields(wanted) {
+            if applied
+                .get(name)
+                .is_some_and(|old| self.rule(name).is_equal(old, value))
+            {
+                applied[name] = value.clone();
+            }
+        }
+    }
+
+    /// Corrects the applied settings that an update is about to change by their live values, and returns those.
+    pub fn read_before_update(
+        &self,
+        applied: &mut Value,
+        wanted: &Value,
+        live: LiveResource,
+    ) -> SettingValues {
+        let pending = fields(live.pending()).map(|(name, _)| name.as_str());
+        let names =
+            BTreeSet::from_iter(differing(applied, wanted).chain(pending).map(str::to_owned));
+        let live = if applies_immediately(wanted) {
+            live
+        } else {
+            live.with_pending_changes()
+        };
+        let mut former = SettingValues::new();
+        for name in names.into_iter().filter(|name| self.is_overwritten(name)) {
+            let (old, new) = (applied[&name].clone(), &wanted[&name]);
+            let value = match self.live_value(&name, new, &live) {
+                _ if new.is_null() => Value::Null,
+                _ if self.has(&name, new, &live) == Some(true) => new.clone(),
+                _ if !old.is_null() && self.has(&name, &old, &live) == Some(true) => old,
+                actual => actual.unwrap_or_default(),
+            };
+            if !value.is_null() {
+                set(applied, &name, value.clone());
+            }
+            former.insert(name, value);
+        }
+        former
+    }
+
+    /// The first setting that an update has asked for, and that still has its former value.
+    #[must_use]
+    pub fn abandoned_change<'a>(
+        &self,
+        former: &'a SettingValues,
+        wanted: &Value,
+        live: &LiveResource,
+    ) -> Option<&'a String> {
+        let is_abandoned = |(name, old): &(&String, &Value)| {
+            self.rule(name).is_verified
+                && !old.is_null()
+                && !wanted[name].is_null()
+                && self.has(name, old, live) == Some(true)
+                && self.has(name, &wanted[name], live) == Some(false)
+        };
+        former.iter().find(is_abandoned).map(|(name, _)| name)
+    }
+
+    /// What a rollback aims at: the `stable` template's settings, with the live values that the update found.
+    #[must_use]
+    pub fn rollback_target(
+        &self,
+        applied: &Value,
+        stable: &Value,
+        former: &SettingValues,
+    ) -> RollbackTarget {
+        let mut wanted = stable.clone();
+        for (name, value) in former.iter().filter(|(_, value)| !value.is_null()) {
+            set(&mut wanted, name, value.clone());
+        }
+        let is_upgraded = self.family(applied) != self.family(&wanted);
+        let mut kept = SettingValues::new();
+        for name in Vec::from_iter(differing(applied, &wanted).map(str::to_owned)) {
+            let (rule, value) = (self.rule(&name), &applied[&name]);
+            let has_no_way_back = wanted[&name].is_null()
+                && rule.removed.is_null()
+                && self.is_overwritten(&name)
+                && !self.modify.as_ref().is_some_and(|call| call.sends_all)
+                && !is_off(value);
+            if value.is_null() || rule.is_equal(value, &wanted[&name]) {
+                continue;
+            }
+            if has_no_way_back && is_true(value) {
+                set(&mut wanted, &name, json!(false));
+            } else if has_no_way_back
+                || rule.is_irreversible
+                || (rule.follows_version && is_upgraded)
+            {
+                set(&mut wanted, &name, value.clone());
+                kept.insert(name, value.clone());
+            }
+        }
+        RollbackTarget { wanted, kept }
+    }
+
+    /// The part of an engine's version that its parameter groups are made for.
+    fn family(&self, settings: &Value) -> String {
+        let engine = text(&settings["Engine"]).to_lowercase();
+        let length = if engine.contains("mysql") || engine.contains("mariadb") {
+            2
+        } else {
+            1
+        };
+        Vec::from_iter(text(&settings["EngineVersion"]).split('.').take(length)).join(".")
+    }
+
+    /// Counts the stable template's settings as applied after a rollback, so that the next update sends only its own changes.
+    pub fn end_rollback(&self, applied: &mut Value, target: &RollbackTarget, stable: &Value) {
+        for name in differing(&target.wanted, stable) {
+            if is_same(&applied[name], &target.wanted[name]) {
+                set(applied, name, stable[name].clone());
+            }
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! The calls and parameters that set a stack's policy.
+
+use quorate_control::Txn;
+use quorate_templates::StackPolicy;
+use quorate_wire::frame::{Member, Refusal, Reply, require};
+use serde_json::json;
+
+use super::request::Request;
+use crate::definition::fetch;
+use crate::error::Failure;
+use crate::model::Stack;
+
+impl Request<'_> {
+    async fn read_policy(
+        &self,
+        body: &Member<String>,
+        url: &Member<String>,
+    ) -> Result<Option<String>, Refusal> {
+        let body = match (body.non_empty(), url.non_empty()) {
+            (Some(_), Some(_)) => {
+                return Err(Refusal::Invalid(
+                    "Give a stack policy's body or its URL, but not both.".into(),
+                ));
+            }
+            (_, Some(url)) => Some(fetch(&self.client, url).await?),
+            (body, None) => body.map(str::to_owned),
+        };
+        body.as_deref()
+            .map(StackPolicy::parse)
+            .transpose()
+            .map_err(Failure::from)?;
+        Ok(body)
+    }
+
+    /// The policy that the request gives the stack.
+    pub(super) async fn new_policy(&self) -> Result<Option<String>, Refusal> {
+        self.read_policy(&self.input.stack_policy_body, &self.input.stack_policy_url)
+            .await
+    }
+
+    /// The policy that overrides the stack's for this update.
+    pub(super) async fn policy_during_update(&self) -> Result<Option<String>, Refusal> {
+        let input = self.input;
+        self.read_policy(
+            &input.stack_policy_during_update_body,
+            &input.stack_policy_during_update_url,
+        )
+        .await
+    }
+
+    /// Whether an update sets or overrides a policy, which takes the permission `SetStackPolicy`.
+    pub(super) fn changes_policy(&self, stack: Option<&Stack>) -> bool {
+        let input = self.input;
+        let is_given =
+            |members: [&Member<String>; 2]| members.iter().any(|it| it.non_empty().is_some());
+        is_given([&input.stack_policy_body, &input.stack_policy_url])
+            || (stack.is_some_and(|it| it.policy.is_some())
+                && is_given([
+                    &input.stack_policy_during_update_body,
+                    &input.stack_policy_during_update_url,
+                ]))
+    }
+
+    pub(super) async fn set_policy(&self) -> Reply {
+        let mut stored = self.stack()?;
+        require(stored.record.deleted_at.is_none(), || {
+            "The stack is deleted.".into()
+        })?;
+        stored.record.policy = Some(
+            self.new_policy()
+                .await?
+                .ok_or(Refusal::Missing("StackPolicyBody"))?,
+        );
+        self.region.catalog.commit(Txn::new().hold(&stored)).await?;
+        Ok(json!({}))
+    }
+
+    pub(super) fn get_policy(&self) -> Reply {
+        Ok(json!({ "StackPolicyBody": self.stack()?.record.policy }))
+    }
+}

@@ -1,0 +1,226 @@
+//! The gate for a stack's steps that replace or delete a resource (`docs/design/damage.md`).
+//!
+//! Invariant: only this file makes a [`Clearance`], and no resource is deleted without one.
+
+use quorate_templates::types::ResourceType;
+use quorate_templates::value::is_off;
+use quorate_templates::{
+    Declared, Deployed, RemovalPolicy, Replacement, StackPolicy, UpdateAction,
+};
+use serde_json::Value;
+
+use super::job::Job;
+use crate::error::{Result, failed};
+use crate::model::{ChangeSet, Resource, Status};
+
+/// The leave to delete a resource.
+#[derive(Clone, Copy)]
+pub(super) struct Clearance {
+    pub(super) takes_snapshot: bool,
+    _sealed: (),
+}
+
+impl Clearance {
+    /// For what a failed creation has left of a resource that is skipped, and so holds no data.
+    pub(super) const OF_REMAINS: Clearance = Clearance {
+        takes_snapshot: false,
+        _sealed: (),
+    };
+}
+
+impl Job<'_> {
+    /// Refuses what the stack's policy does not let an update do to a resource that it had before.
+    pub(super) fn check_policy(&self, action: UpdateAction, resource: &Resource) -> Result<()> {
+        let stack = self.stack();
+        if let Some(policy) = &stack.operation.policy
+            && stack.status == Status::UpdateInProgress
+            && !resource.applied.is_null()
+        {
+            StackPolicy::parse(policy)?.check(
+                action,
+                &resource.logical_id,
+                &resource.deployed.kind,
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Returns a record of the logical id that can be updated in place, or else the record of a new resource.
+    pub(super) async fn choose(
+        &self,
+        declared: &Declared,
+        properties: &Value,
+        mut records: Vec<Resource>,
+    ) -> Result<Resource> {
+        let new = self.new_resource(declared, properties);
+        let own = ResourceType::named(&declared.kind);
+        let cause = |present: &Resource| {
+            let old = &present.deployed.properties;
+            // An update may tidy away where the data came from. Its rollback does not fetch that again.
+            let is_put_back =
+                |name: &&str| self.is_rollback() && present.is_stable && is_off(&old[*name]);
+            own?.replacement_causes(old, properties)
+                .find(|name| !is_put_back(name))
+                .map(str::to_owned)
+        };
+        if records.iter().any(|it| it.deployed.kind != declared.kind) {
+            return Err(failed("Update of resource type is not permitted."));
+        }
+        // A failed update may have left both a resource and its replacement. The one with the data comes first.
+        records.sort_by_key(|it| (cause(it).is_none(), it.is_stable));
+        let Some(present) = records.pop() else {
+            return Ok(new);
+        };
+        for other in records {
+            self.outdate(other).await?;
+        }
+        let is_passed_over = self.stack().operation.passed_over.contains(&declared.id);
+        let Some(cause) = cause(&present).filter(|_| !is_passed_over) else {
+            return Ok(present);
+        };
+        if !present.applied.is_null() || present.sent.is_some() {
+            self.check_replacement(&present, &new, &cause)?;
+        }
+        self.outdate(present).await?;
+        Ok(new)
+    }
+
+    /// Leaves a resource to the cleanup.
+    async fn outdate(&self, mut resource: Resource) -> Result<()> {
+        resource.definition.clear();
+        Ok(self.save(&resource).await?)
+    }
+
+    fn new_resource(&self, declared: &Declared, properties: &Value) -> Resource {
+        let id = &declared.id;
+        let mut new = Resource {
+            id: self.stack().new_record_id(),
+            logical_id: id.clone(),
+            deployed: Deployed {
+                kind: declared.kind.clone(),
+                properties: properties.clone(),
+                ..Deployed::default()
+            },
+            ..Resource::default()
+        };
+        let stem = format!("{:.24}-{id:.64}", self.stack().name);
+        match (
+            ResourceType::named(&declared.kind),
+            self.stack().operation.imports.get(id),
+        ) {
+            (Some(own), Some(identifier)) => {
+                new.identity = own.imported_identity(identifier);
+                new.is_imported = true;
+            }
+            (Some(own), None) => new.identity.name = own.name_for(properties, &stem, new.suffix()),
+            (None, _) => new.identity.name = format!("{stem:.36}-{}", new.suffix()),
+        }
+        new
+    }
+
+    fn check_replacement(&self, present: &Resource, new: &Resource, cause: &str) -> Result<()> {
+        let stack = self.stack();
+        let holds_data =
+            ResourceType::named(&present.deployed.kind).is_some_and(|own| own.holds_data);
+        self.check_policy(UpdateAction::Replace, present)?;
+        let refusal = if present.identity.name == new.identity.name {
+            format!(
+                "CloudFormation cannot update a stack when a custom-named resource requires replacing, as {cause} does. Rename {} and update the stack again.",
+                new.identity.name
+            )
+        } else if self.is_rollback() && holds_data {
+            format!("The rollback would replace it, because {cause} has changed.")
+        } else if stack.operation.is_rollback_disabled && !present.physical_id().is_empty() {
+            format!(
+                "Replacement type updates not supported on stack with disable-rollback. {cause} has changed."
+            )
+        } else if holds_data && !self.is_announced(present)? {
+            format!(
+                "The change set did not announce its replacement, which {cause} now requires. Create a new change set."
+            )
+        } else {
+            return Ok(());
+        };
+        Err(failed(refusal))
+    }
+
+    /// Whether the change set that is being executed, if any, has said that the resource may be replaced.
+    fn is_announced(&self, resource: &Resource) -> Result<bool> {
+        let stack = self.stack();
+        let sets = stack.records::<ChangeSet>(self.region.view())?;
+        let executed = sets
+            .iter()
+            .find(|it| Some(&it.record.arn) == stack.operation.change_set.as_ref());
+        Ok(executed.is_none_or(|set| {
+            let mut changes = set.record.changes.iter().flatten();
+            changes.any(|it| it.id == resource.logical_id && it.replacement() != Replacement::False)
+        }))
+    }
+
+    /// Decides whether a resource that leaves the stack is deleted. None if it is retained. `kept` are the resources that stay.
+    pub(super) async fn clear_for_deletion(
+        &self,
+        resource: &Resource,
+        kept: &[Resource],
+    ) -> Result<Option<Clearance>> {
+        let stack = self.stack();
+        let is_rolled_back = !resource.is_stable
+            && matches!(
+                stack.status,
+                Status::RollbackInProgress | Status::UpdateRollbackCompleteCleanupInProgress
+            );
+        let is_passed_over = stack.status == Status::DeleteInProgress
+            && stack.operation.passed_over.contains(&resource.logical_id);
+        // An import that has not succeeded leaves its resources as it found them.
+        if is_passed_over
+            || (resource.is_imported && !resource.is_stable)
+            || resource.status == Status::CreateSkipped
+        {
+            return Ok(None);
+        }
+        let successor = kept
+            .iter()
+            .find(|other| !is_rolled_back && other.logical_id == resource.logical_id);
+        let policy = match successor {
+            Some(successor) => successor.deployed.on_replace,
+            None => self.deletion_policy(resource)?,
+        };
+        let takes_snapshot = match policy {
+            RemovalPolicy::RetainExceptOnCreate if is_rolled_back => false,
+            RemovalPolicy::Retain if is_rolled_back && stack.operation.retains_except_on_create => {
+                false
+            }
+            RemovalPolicy::Retain | RemovalPolicy::RetainExceptOnCreate => return Ok(None),
+            // A resource without a physical id was never created successfully.
+            RemovalPolicy::Snapshot => !resource.physical_id().is_empty(),
+            RemovalPolicy::Delete => false,
+        };
+        let own = ResourceType::named(&resource.deployed.kind).filter(|own| own.holds_data);
+        if let Some((own, successor)) = own.zip(successor)
+            && resource.is_stable
+            && self.describe(own, successor).await?.is_none()
+        {
+            return Err(failed(format!(
+                "It stays, because its replacement {} does not exist.",
+                successor.identity.name
+            )));
+        }
+        Ok(Some(Clearance {
+            takes_snapshot,
+            _sealed: (),
+        }))
+    }
+
+    /// A resource's `DeletionPolicy`. Earlier versions recorded `Delete` for a replica without one, which may be promoted by now.
+    fn deletion_policy(&self, resource: &Resource) -> Result<RemovalPolicy> {
+        let deployed = &resource.deployed;
+        let definition = self.region.definition(&resource.definition)?;
+        let declared = &definition.record.document["Resources"][&resource.logical_id];
+        Ok(match ResourceType::named(&deployed.kind) {
+            Some(own) if declared.is_object() && declared["DeletionPolicy"].is_null() => {
+                own.default_policy(&deployed.properties)
+            }
+            _ => deployed.on_delete,
+        })
+    }
+}

@@ -1,0 +1,78 @@
+//! Reads a resource's dynamic references again when the resource is deployed.
+
+use std::collections::BTreeMap;
+
+use quorate_templates::types::{ResourceType, is_secret};
+use quorate_templates::value::{fields, set};
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+
+use super::job::Job;
+use crate::error::Result;
+use crate::model::Resource;
+use crate::references::{has_reference, resolve};
+
+impl Job<'_> {
+    /// Resolves the references whose values the steps are planned with, and finds the secrets that have changed.
+    pub(super) async fn read_references(
+        &self,
+        own: &ResourceType,
+        resource: &mut Resource,
+    ) -> Result<()> {
+        let is_plain = |(name, value): &(&String, &Value)| !is_secret(name) && has_reference(value);
+        let mut values = BTreeMap::new();
+        for (name, value) in fields(&resource.deployed.properties).filter(is_plain) {
+            // A secret's or parameter's new value must not replace a resource behind the change set's back.
+            let pinned = resource
+                .references
+                .values
+                .get(name)
+                .filter(|_| own.may_replace(name));
+            let value = match pinned {
+                Some(value) => value.clone(),
+                None => resolve(&self.client, value).await?,
+            };
+            values.insert(name.clone(), value);
+        }
+        resource.references.values = values;
+        // Earlier versions recorded such settings with their references.
+        let unresolved: Value = fields(&resource.applied)
+            .filter(is_plain)
+            .map(|(name, value)| (name, value.clone()))
+            .collect();
+        let wanted = self.settings(own, resource)?;
+        for (name, _) in
+            fields(&unresolved).filter(|(name, _)| own.may_replace(own.property_of(name)))
+        {
+            set(&mut resource.applied, name, wanted[name].clone());
+        }
+        self.read_secrets(own, resource).await
+    }
+
+    /// Marks each password whose reference has a new value as not applied. An unchanged one is never sent again, since its user may
+    /// have changed it in the engine.
+    pub(super) async fn read_secrets(
+        &self,
+        own: &ResourceType,
+        resource: &mut Resource,
+    ) -> Result<()> {
+        let wanted = self.settings(own, resource)?;
+        let mut digests = BTreeMap::new();
+        for (name, value) in
+            fields(&wanted).filter(|(name, value)| is_secret(name) && has_reference(value))
+        {
+            let salted = format!("{}{}", resource.id, resolve(&self.client, value).await?);
+            let digest = hex::encode(Sha256::digest(salted));
+            let is_known = resource.references.digests.get(name) == Some(&digest);
+            if !is_known
+                && resource.applied[name] == *value
+                && own.takes_secret_again(name, &wanted)
+            {
+                set(&mut resource.applied, name, json!("outdated"));
+            }
+            digests.insert(name.clone(), digest);
+        }
+        resource.references.digests = digests;
+        Ok(())
+    }
+}
