@@ -37,7 +37,7 @@ impl Sink for Function<'_> {
             || self
                 .filters
                 .iter()
-                .any(|filter| matches(filter, Some(&record)) == Some(true)))
+                .any(|filter| matches(filter, Some(&record))))
         .then_some(record)
     }
 

@@ -2,12 +2,11 @@
 
 use std::ops::RangeInclusive;
 
-use quorate_wire::client::texts;
 use quorate_wire::frame::{Member, Refusal, date, require};
 use serde_json::{Value, json};
 
 use super::model::Input;
-use crate::filter::matches;
+use crate::filter::is_valid;
 use crate::model::Mapping;
 
 const FILTERS_MAX: usize = 10;
@@ -19,6 +18,21 @@ pub(super) fn sending_action(arn: &str) -> Option<&'static str> {
     ["sqs:SendMessage", "sns:Publish", "s3:PutObject"]
         .into_iter()
         .find(|action| action.split(':').next() == arn.split(':').nth(2))
+}
+
+/// The patterns of `FilterCriteria`. None if any is missing or invalid: without it, the function would get other records.
+fn patterns(criteria: &Value) -> Option<Vec<String>> {
+    let pattern = |filter: &Value| {
+        let text = filter["Pattern"].as_str()?;
+        (text.len() <= PATTERN_BYTES_MAX && is_valid(text)).then(|| text.to_owned())
+    };
+    match &criteria["Filters"] {
+        Value::Null => Some(Vec::new()),
+        Value::Array(filters) if filters.len() <= FILTERS_MAX => {
+            filters.iter().map(pattern).collect()
+        }
+        _ => None,
+    }
 }
 
 pub(super) fn apply(input: &Input, mapping: &mut Mapping) -> Result<(), Refusal> {
@@ -64,17 +78,8 @@ pub(super) fn apply(input: &Input, mapping: &mut Mapping) -> Result<(), Refusal>
         mapping.reports_item_failures = !types.is_empty();
     }
     if let Some(criteria) = input.filter_criteria.get() {
-        mapping.filters = texts(criteria, "Filters.Pattern");
-        let is_valid = |text: &String| {
-            text.len() <= PATTERN_BYTES_MAX
-                && text
-                    .parse()
-                    .is_ok_and(|pattern| matches(&pattern, None).is_some())
-        };
-        require(
-            mapping.filters.len() <= FILTERS_MAX && mapping.filters.iter().all(is_valid),
-            || "Invalid filter pattern definition.".into(),
-        )?;
+        mapping.filters = patterns(criteria)
+            .ok_or_else(|| Refusal::Invalid("Invalid filter pattern definition.".into()))?;
     }
     if let Some(config) = input.destination_config.get() {
         mapping.on_failure = config["OnFailure"]["Destination"]
