@@ -1,39 +1,43 @@
 //! Reads a DynamoDB stream and delivers its records to a sink, such as Lambda or Kinesis. Must not know what the sink does.
 //!
-//! Invariants: a shard is read only after its parent's end, and a position is stored only after its records were delivered.
+//! Invariants: a lane reads a shard only after its own end of the parent, and a position is stored only after its records were
+//! delivered. No lane waits for another.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError, Txn};
 use quorate_sdk::{ApiError, Client};
 use quorate_wire::client::text;
 use serde_json::{Value, json};
-use tokio::sync::watch;
+use tokio::sync::{RwLock, RwLockReadGuard, watch};
 use tokio::time::sleep;
 
+use crate::backlog::{Backlog, BatchLimits};
+use crate::lane::Lane;
 use crate::model::{Checkpoint, Position};
+use crate::pages::{RecentPages, number_of};
 
-const API: &str = "dynamodbstreams";
-const BUSY_POLL: Duration = Duration::from_millis(40);
+pub(crate) const API: &str = "dynamodbstreams";
+pub(crate) const BUSY_POLL: Duration = Duration::from_millis(40);
 /// The polling interval of an idle shard, as at AWS.
 const IDLE_POLL: Duration = Duration::from_millis(250);
 const IDLE_AFTER: Duration = Duration::from_secs(60);
 const CHECKPOINT_EVERY: Duration = Duration::from_millis(250);
-/// The size at which a batch stops growing. With one more page, a batch stays below the 5 MB of Kinesis and the 6 MB of Lambda.
-const BATCH_BYTES: usize = 2 << 20;
 
 pub(crate) trait Sink: Sync {
-    /// The most stream records in one delivery, and how long to wait for that many.
-    fn batching(&self) -> (usize, Duration);
+    fn limits(&self) -> BatchLimits;
 
     /// Converts a stream record to the sink's format. None if the sink filters it out.
     fn convert(&self, record: Value) -> Option<Value>;
 
-    /// Delivers a shard's records. Returns when each is delivered or discarded.
-    fn deliver(&self, shard: &str, records: Vec<Value>) -> impl Future<Output = ()> + Send;
+    /// Delivers one batch of a lane. Returns when each record is delivered or discarded.
+    fn deliver(&self, lane: Lane<'_>, records: Vec<Value>) -> impl Future<Output = ()> + Send;
 }
 
 /// The backoff after this many failures in a row.
@@ -46,13 +50,24 @@ pub(crate) fn key_hash(record: &Value) -> u64 {
     xxhash_rust::xxh3::xxh3_64(record["dynamodb"]["Keys"].to_string().as_bytes())
 }
 
+pub(crate) struct Progress {
+    pub(crate) checkpoint: Checkpoint,
+    /// The present error of each lane that has one, by shard and index.
+    pub(crate) failures: BTreeMap<(String, usize), String>,
+}
+
 pub(crate) struct Feed<'a> {
     pub(crate) client: Client,
+    /// Into how many lanes each shard's records are divided.
+    pub(crate) lanes: usize,
+    pub(crate) progress: watch::Sender<Progress>,
     catalog: &'a Catalog,
     id: &'a str,
     stream_arn: String,
     since: Option<UnixMillis>,
-    state: watch::Sender<Checkpoint>,
+    pages: Mutex<BTreeMap<String, Weak<RecentPages>>>,
+    /// Calls in flight share this lock, and the feed takes it exclusively to end. It is fair, so no further call begins.
+    calls: RwLock<()>,
 }
 
 impl<'a> Feed<'a> {
@@ -62,65 +77,57 @@ impl<'a> Feed<'a> {
         id: &'a str,
         stream_arn: String,
         since: Option<UnixMillis>,
+        lanes: usize,
     ) -> Result<Self, CatalogError> {
-        let state = watch::Sender::new(
-            catalog
-                .read(id)
-                .await?
-                .map(|stored| stored.record)
-                .unwrap_or_default(),
-        );
+        let stored = catalog.read::<Checkpoint>(id).await?;
+        let progress = watch::Sender::new(Progress {
+            checkpoint: stored.map(|stored| stored.record).unwrap_or_default(),
+            failures: BTreeMap::new(),
+        });
         Ok(Feed {
             client,
+            lanes,
+            progress,
             catalog,
             id,
             stream_arn,
             since,
-            state,
+            pages: Mutex::default(),
+            calls: RwLock::default(),
         })
     }
 
-    /// Records the last delivery attempt's error, or clears it, for the API to report.
-    pub(crate) fn report(&self, failure: Option<String>) {
-        self.state.send_if_modified(|state| {
-            std::mem::replace(&mut state.failure, failure) != state.failure
-        });
+    /// Keeps the feed from ending. A sink holds it from the start of a call until it has recorded the outcome.
+    pub(crate) async fn call_permit(&self) -> RwLockReadGuard<'_, ()> {
+        self.calls.read().await
     }
 
-    /// Repeats a call until it succeeds.
-    pub(crate) async fn insist<T, F: Future<Output = Result<T, ApiError>>>(
+    /// Delivers the DynamoDB stream's records to the sink, and stores checkpoints of the progress. After `end`, it waits for the
+    /// calls in flight, and stores the last checkpoint.
+    pub(crate) async fn run(
         &self,
-        attempt: impl Fn() -> F,
-    ) -> T {
-        let mut failures = 0;
-        loop {
-            match attempt().await {
-                Ok(result) => {
-                    if failures > 0 {
-                        self.report(None);
-                    }
-                    return result;
-                }
-                Err(error) => self.report(Some(error.to_string())),
-            }
-            failures += 1;
-            sleep(backoff(failures)).await;
+        sink: &impl Sink,
+        end: impl Future<Output = ()>,
+    ) -> Result<(), CatalogError> {
+        let opened = self.progress.borrow().checkpoint.clone();
+        let storing = self.store_checkpoints(self.progress.subscribe());
+        let reading = join_all((0..self.lanes).map(|index| self.read_shards(index, sink)));
+        tokio::select! {
+            _ = async { tokio::join!(storing, reading) } => {}
+            _ = async { end.await; self.calls.write().await } => {}
         }
-    }
-
-    /// Delivers the DynamoDB stream's records to the sink, and stores checkpoints of the progress. Never returns.
-    pub(crate) async fn run(&self, sink: &impl Sink) {
-        tokio::join!(
-            self.store_checkpoints(self.state.subscribe()),
-            self.read_shards(sink)
-        );
+        let last = self.progress.borrow().checkpoint.clone();
+        if last != opened {
+            self.catalog.commit(Txn::new().put(self.id, &last)).await?;
+        }
+        Ok(())
     }
 
     /// Stores checkpoints in the catalog as they change. The writes are unconditional: each checkpoint is consistent, and an old
     /// one only repeats records.
-    async fn store_checkpoints(&self, mut changes: watch::Receiver<Checkpoint>) {
+    async fn store_checkpoints(&self, mut changes: watch::Receiver<Progress>) {
         while changes.changed().await.is_ok() {
-            let txn = Txn::new().put(self.id, &*changes.borrow_and_update());
+            let txn = Txn::new().put(self.id, &changes.borrow_and_update().checkpoint);
             if let Err(error) = self.catalog.commit(txn).await {
                 tracing::debug!(feed = self.id, %error, "a checkpoint was not stored");
                 changes.mark_changed();
@@ -129,14 +136,32 @@ impl<'a> Feed<'a> {
         }
     }
 
-    async fn read_shards(&self, sink: &impl Sink) {
+    fn lane<'l>(&'l self, shard: &'l str, index: usize) -> Lane<'l> {
+        Lane {
+            feed: self,
+            shard,
+            index,
+        }
+    }
+
+    /// Delivers one lane's records from all shards. Never returns.
+    async fn read_shards(&self, index: usize, sink: &impl Sink) {
+        let lister = self.lane("", index);
         let mut begun = BTreeSet::new();
         let mut readers = FuturesUnordered::new();
         loop {
-            let shards = self.insist(|| self.shards()).await;
+            // The readers go on during the listing, because they hold locks that other lanes and the feed's end wait for.
+            let mut listing = pin!(lister.insist(|| self.shards()));
+            let mut may_lack_children = false;
+            let shards = loop {
+                tokio::select! {
+                    shards = &mut listing => break shards,
+                    Some(()) = readers.next() => may_lack_children = true,
+                }
+            };
             let is_unread = |id: &str| {
                 shards.iter().any(|(known, _)| known == id)
-                    && self.position(id) != Some(Position::End)
+                    && self.lane(id, index).position() != Some(Position::End)
             };
             for (id, _) in shards
                 .iter()
@@ -144,18 +169,25 @@ impl<'a> Feed<'a> {
             {
                 if begun.insert(id.clone()) {
                     let id = id.clone();
-                    readers.push(async move { self.insist(|| self.read_shard(&id, sink)).await });
+                    readers.push(async move {
+                        let lane = self.lane(&id, index);
+                        lane.insist(|| self.read_shard(lane, sink)).await;
+                    });
                 }
             }
             // With no shard left to read, either the table is still being created, or its stream has ended.
-            if readers.next().await.is_none() {
+            if !may_lack_children && readers.next().await.is_none() {
                 sleep(4 * IDLE_POLL).await;
             }
         }
     }
 
-    fn position(&self, shard: &str) -> Option<Position> {
-        self.state.borrow().shards.get(shard).cloned()
+    fn pages_of(&self, shard: &str) -> Arc<RecentPages> {
+        let mut all = self.pages.lock().expect("no holder panics");
+        all.retain(|_, pages| pages.strong_count() > 0);
+        let pages: Arc<RecentPages> = all.get(shard).and_then(Weak::upgrade).unwrap_or_default();
+        all.insert(shard.to_owned(), Arc::downgrade(&pages));
+        pages
     }
 
     /// The stream's shards, each with its parent.
@@ -179,17 +211,15 @@ impl<'a> Feed<'a> {
         }
     }
 
-    async fn iterator(&self, shard: &str) -> Result<Value, ApiError> {
+    async fn iterator(&self, shard: &str, after: Option<&str>) -> Result<Value, ApiError> {
         let from = |kind: &str| json!({ "StreamArn": self.stream_arn, "ShardId": shard, "ShardIteratorType": kind });
         let with = |kind, name: &str, value| {
             let mut input = from(kind);
             input[name] = value;
             input
         };
-        let input = match (self.position(shard), self.since) {
-            (Some(Position::After(number)), _) => {
-                with("AFTER_SEQUENCE_NUMBER", "SequenceNumber", json!(number))
-            }
+        let input = match (after, self.since) {
+            (Some(number), _) => with("AFTER_SEQUENCE_NUMBER", "SequenceNumber", json!(number)),
             (_, Some(since)) => with(
                 "AT_TIMESTAMP",
                 "Timestamp",
@@ -220,63 +250,46 @@ impl<'a> Feed<'a> {
         Ok(answer["ShardIterator"].take())
     }
 
-    async fn read_shard(&self, shard: &str, sink: &impl Sink) -> Result<(), ApiError> {
-        let (size, window) = sink.batching();
-        let advance = |position| {
-            self.state
-                .send_modify(|state| drop(state.shards.insert(shard.to_owned(), position)))
+    async fn read_shard(&self, lane: Lane<'_>, sink: &impl Sink) -> Result<(), ApiError> {
+        let limits = sink.limits();
+        let pages = self.pages_of(lane.shard);
+        let mut after = match lane.position() {
+            Some(Position::After(number)) => Some(number),
+            Some(Position::End) => return Ok(()),
+            None => None,
         };
-        let mut iterator = self.iterator(shard).await?;
-        let mut active_at = Instant::now();
-        let mut batch = Vec::new();
-        let mut bytes = 0;
-        let mut last = None;
+        let mut iterator = self.iterator(lane.shard, after.as_deref()).await?;
+        let mut backlog = Backlog::new(limits);
+        let mut window_began = Instant::now();
         while !iterator.is_null() {
-            let input =
-                json!({ "ShardIterator": iterator, "Limit": (size - batch.len()).min(1_000) });
-            let mut page = self.client.call(API, "GetRecords", &input).await?;
-            iterator = page["NextShardIterator"].take();
-            let records = page["Records"]
-                .as_array_mut()
-                .map(std::mem::take)
-                .unwrap_or_default();
-            let is_drained = records.is_empty();
-            if batch.is_empty() && !is_drained {
-                active_at = Instant::now();
+            let page = pages
+                .read(&self.client, self.lanes, after.as_deref(), &iterator)
+                .await?;
+            iterator = page.next.clone();
+            after = page.last_number().or(after);
+            if backlog.is_empty() && !page.records.is_empty() {
+                window_began = Instant::now();
             }
-            last = records
-                .last()
-                .map(|record| text(record, "dynamodb.SequenceNumber"))
-                .or(last);
-            for record in records
-                .into_iter()
-                .filter_map(|record| sink.convert(record))
-            {
-                bytes += record.to_string().len();
-                batch.push(record);
+            for (_, record) in page.records.iter().filter(|(of, _)| *of == lane.index) {
+                if let Some(converted) = sink.convert(record.clone()) {
+                    backlog.push(number_of(record), converted);
+                }
             }
-            if !batch.is_empty()
-                && (batch.len() >= size
-                    || bytes >= BATCH_BYTES
-                    || active_at.elapsed() >= window
-                    || iterator.is_null())
-            {
-                sink.deliver(shard, std::mem::take(&mut batch)).await;
-                bytes = 0;
+            let is_due = window_began.elapsed() >= limits.window || iterator.is_null();
+            while let Some((batch, last)) = backlog.take(is_due) {
+                window_began = Instant::now();
+                sink.deliver(lane, batch).await;
+                lane.advance(Position::After(last));
             }
-            if let Some(number) = last.take_if(|_| batch.is_empty()) {
-                advance(Position::After(number));
+            if let Some(number) = after.clone().filter(|_| backlog.is_empty()) {
+                lane.advance(Position::After(number));
             }
-            if is_drained {
-                sleep(if active_at.elapsed() < IDLE_AFTER {
-                    BUSY_POLL
-                } else {
-                    IDLE_POLL
-                })
-                .await;
+            if page.records.is_empty() {
+                let is_busy = window_began.elapsed() < IDLE_AFTER;
+                sleep(if is_busy { BUSY_POLL } else { IDLE_POLL }).await;
             }
         }
-        advance(Position::End);
+        lane.advance(Position::End);
         Ok(())
     }
 }

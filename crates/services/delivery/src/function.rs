@@ -7,10 +7,16 @@ use quorate_base::UnixMillis;
 use quorate_sdk::{ApiError, encode_segment, new_uuid};
 use serde_json::{Value, json};
 
+use crate::backlog::{BatchLimits, listed_bytes};
 use crate::batch::{Batch, created_s};
-use crate::feed::{Feed, Sink, backoff, key_hash};
+use crate::feed::{Feed, Sink, backoff};
 use crate::filter::matches;
-use crate::model::Mapping;
+use crate::lane::Lane;
+use crate::model::{Mapping, Position};
+use crate::pages::number_of;
+
+/// Lambda's limit on the payload of a synchronous invocation, less what surrounds the records.
+const RECORDS_BYTES_MAX: usize = (6 << 20) - r#"{"Records":[]}"#.len();
 
 pub(crate) struct Function<'a> {
     feed: &'a Feed<'a>,
@@ -20,11 +26,12 @@ pub(crate) struct Function<'a> {
 }
 
 impl Sink for Function<'_> {
-    fn batching(&self) -> (usize, Duration) {
-        (
-            (self.mapping.batch_size * self.mapping.parallelism) as usize,
-            Duration::from_secs(self.mapping.window_s),
-        )
+    fn limits(&self) -> BatchLimits {
+        BatchLimits {
+            records_max: self.mapping.batch_size as usize,
+            bytes_max: RECORDS_BYTES_MAX,
+            window: Duration::from_secs(self.mapping.window_s),
+        }
     }
 
     fn convert(&self, mut record: Value) -> Option<Value> {
@@ -41,13 +48,28 @@ impl Sink for Function<'_> {
         .then_some(record)
     }
 
-    async fn deliver(&self, shard: &str, records: Vec<Value>) {
-        let mut lanes = vec![Vec::new(); self.mapping.parallelism as usize];
-        for record in records {
-            lanes[(key_hash(&record) % self.mapping.parallelism) as usize].push(record);
+    async fn deliver(&self, lane: Lane<'_>, records: Vec<Value>) {
+        let batch = Batch {
+            records: &records,
+            attempts: 0,
+        };
+        // The two images of an item with many small values can exceed the limit as JSON. No retry would deliver that record.
+        if let [record] = batch.records
+            && listed_bytes(record) > RECORDS_BYTES_MAX
+        {
+            self.discard(lane, batch, "MaximumPayloadSizeExceeded")
+                .await;
+            lane.report(Some("A record exceeds Lambda's payload limit".into()));
+        } else {
+            self.deliver_in_order(lane, batch).await;
         }
-        futures_util::future::join_all(lanes.iter().map(|lane| self.deliver_in_order(shard, lane)))
-            .await;
+    }
+}
+
+/// Moves the lane past these records, so that a changed mapping does not repeat them.
+fn pass(lane: Lane<'_>, records: &[Value]) {
+    if let Some(last) = records.last() {
+        lane.advance(Position::After(number_of(last)));
     }
 }
 
@@ -66,46 +88,51 @@ impl<'a> Function<'a> {
         }
     }
 
-    async fn deliver_in_order(&self, shard: &str, records: &[Value]) {
-        let mut waiting = Vec::from_iter(
-            records
-                .chunks(self.mapping.batch_size as usize)
-                .rev()
-                .map(|records| Batch {
-                    records,
-                    attempts: 0,
-                }),
-        );
+    async fn deliver_in_order(&self, lane: Lane<'_>, batch: Batch<'_>) {
+        let mut waiting = vec![batch];
         let mut outages = 0;
         while let Some(mut batch) = waiting.pop() {
             if let (count @ 1.., condition) =
                 batch.given_up(self.mapping, UnixMillis::now().seconds())
             {
                 let (records, rest) = batch.records.split_at(count);
-                self.feed
-                    .insist(|| self.give_up(shard, Batch { records, ..batch }, condition))
+                self.discard(lane, Batch { records, ..batch }, condition)
                     .await;
                 batch.records = rest;
             }
             if batch.records.is_empty() {
                 continue;
             }
-            match self.invoke(batch).await {
-                Ok(None) => self.feed.report(None),
+            let permit = self.feed.call_permit().await;
+            let failures = match self.invoke(batch).await {
+                Ok(None) => {
+                    pass(lane, batch.records);
+                    lane.report(None);
+                    continue;
+                }
                 Ok(Some(at)) => {
-                    self.feed.report(Some("Function call failed".into()));
+                    pass(lane, &batch.records[..at]);
+                    lane.report(Some("Function call failed".into()));
                     waiting.extend(batch.after_failure(at, self.mapping).into_iter().rev());
-                    tokio::time::sleep(backoff(batch.attempts)).await;
+                    batch.attempts
                 }
                 // The Lambda function did not run, so this failure does not count against `MaximumRetryAttempts`.
                 Err(error) => {
-                    self.feed.report(Some(error.to_string()));
+                    lane.report(Some(error.to_string()));
                     waiting.push(batch);
                     outages += 1;
-                    tokio::time::sleep(backoff(outages)).await;
+                    outages
                 }
-            }
+            };
+            drop(permit);
+            tokio::time::sleep(backoff(failures)).await;
         }
+    }
+
+    async fn discard(&self, lane: Lane<'_>, batch: Batch<'_>, condition: &str) {
+        lane.insist(|| self.give_up(lane.shard, batch, condition))
+            .await;
+        pass(lane, batch.records);
     }
 
     /// Invokes the function with a batch, and returns the index of the first record that failed.

@@ -7,7 +7,9 @@ use quorate_base::UnixMillis;
 use quorate_metrics::{Recorder, Subject};
 use serde_json::{Value, json};
 
-use crate::feed::{Feed, Sink, backoff, key_hash};
+use crate::backlog::BatchLimits;
+use crate::feed::{Sink, backoff, key_hash};
+use crate::lane::Lane;
 
 /// A table's enabled Kinesis streaming destination.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,7 +23,6 @@ pub struct KinesisDestination {
 }
 
 pub(crate) struct Kinesis<'a> {
-    pub(crate) feed: &'a Feed<'a>,
     pub(crate) recorder: &'a Recorder,
     pub(crate) destination: &'a KinesisDestination,
 }
@@ -46,8 +47,13 @@ impl Kinesis<'_> {
 }
 
 impl Sink for Kinesis<'_> {
-    fn batching(&self) -> (usize, Duration) {
-        (500, Duration::ZERO)
+    /// The limits of `PutRecords`.
+    fn limits(&self) -> BatchLimits {
+        BatchLimits {
+            records_max: 500,
+            bytes_max: 5 << 20,
+            window: Duration::ZERO,
+        }
     }
 
     fn convert(&self, mut record: Value) -> Option<Value> {
@@ -86,7 +92,7 @@ impl Sink for Kinesis<'_> {
         Some(json!({ "entry": entry, "created": created, "units": units }))
     }
 
-    async fn deliver(&self, _shard: &str, mut records: Vec<Value>) {
+    async fn deliver(&self, lane: Lane<'_>, mut records: Vec<Value>) {
         self.record(
             "ConsumedChangeDataCaptureUnits",
             "Count",
@@ -100,15 +106,14 @@ impl Sink for Kinesis<'_> {
                 .map_or_else(UnixMillis::now, UnixMillis);
             let entries = Vec::from_iter(records.iter().map(|it| &it["entry"]));
             let input = json!({ "StreamName": self.destination.arn.rsplit('/').next(), "Records": entries });
-            let answer = self
-                .feed
+            let answer = lane
                 .insist(|| {
                     self.record(
                         "AgeOfOldestUnreplicatedRecord",
                         "Milliseconds",
                         UnixMillis::now().millis_since(oldest),
                     );
-                    self.feed.client.call("kinesis", "PutRecords", &input)
+                    lane.feed.client.call("kinesis", "PutRecords", &input)
                 })
                 .await;
             let results = || answer["Records"].as_array().into_iter().flatten();
@@ -122,7 +127,7 @@ impl Sink for Kinesis<'_> {
             let refused = results()
                 .take(records.len())
                 .position(|result| result["ErrorCode"].is_string());
-            self.feed.report(refused.map(|at| {
+            lane.report(refused.map(|at| {
                 format!(
                     "Kinesis answered {:.100}",
                     answer["Records"][at]["ErrorCode"].to_string()

@@ -4,14 +4,17 @@
 //! Must not know how a table keeps its changes: it reads DynamoDB Streams.
 
 mod api;
+mod backlog;
 mod batch;
 mod feed;
 mod filter;
 mod function;
 mod kinesis;
+mod lane;
 mod logs;
 mod model;
 mod notifications;
+mod pages;
 mod region;
 
 pub use api::MappingService;

@@ -44,11 +44,65 @@ pub(crate) enum Position {
     End,
 }
 
+impl Position {
+    /// A key that orders the positions of one shard. Sequence numbers are decimal.
+    fn rank(&self) -> (usize, &str) {
+        match self {
+            Position::After(number) => (number.len(), number),
+            Position::End => (usize::MAX, ""),
+        }
+    }
+}
+
 /// How far each shard of a stream has been delivered. Id in the catalog: a mapping's UUID, or a Kinesis destination's source.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Checkpoint {
+    /// The position of each shard's slowest lane. A feed with another number of lanes starts there.
     pub(crate) shards: BTreeMap<String, Position>,
     pub(crate) failure: Option<String>,
+    /// Each lane's position, for the shards in which they differ.
+    #[serde(default)]
+    pub(crate) lanes: BTreeMap<String, Vec<Option<Position>>>,
+}
+
+impl Checkpoint {
+    /// The position of the lane `index` of `count`. None if it has not begun this shard.
+    pub(crate) fn position(&self, shard: &str, index: usize, count: usize) -> Option<Position> {
+        match self.lanes.get(shard) {
+            Some(lanes) if lanes.len() == count => lanes[index].clone(),
+            _ => self.shards.get(shard).cloned(),
+        }
+    }
+
+    /// Moves one lane, and returns whether that is a change.
+    pub(crate) fn advance(
+        &mut self,
+        shard: &str,
+        index: usize,
+        count: usize,
+        to: Position,
+    ) -> bool {
+        if self.position(shard, index, count).as_ref() == Some(&to) {
+            return false;
+        }
+        // Positions from another number of lanes go for all shards at once. Otherwise a lane could repeat a parent's records,
+        // and later skip the newer ones in its child.
+        self.lanes.retain(|_, lanes| lanes.len() == count);
+        let mut lanes = Vec::from_iter((0..count).map(|lane| self.position(shard, lane, count)));
+        lanes[index] = Some(to);
+        let slowest = lanes
+            .iter()
+            .min_by_key(|it| it.as_ref().map(Position::rank));
+        if let Some(Some(slowest)) = slowest {
+            self.shards.insert(shard.to_owned(), slowest.clone());
+        }
+        if lanes.iter().all(|it| *it == lanes[0]) {
+            self.lanes.remove(shard);
+        } else {
+            self.lanes.insert(shard.to_owned(), lanes);
+        }
+        true
+    }
 }
 
 impl Record for Checkpoint {
@@ -63,4 +117,35 @@ pub fn last_failure(view: &View, feed: &str) -> Option<String> {
         |error| Some(error.to_string()),
         |stored| stored?.record.failure,
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn after(number: &str) -> Position {
+        Position::After(number.into())
+    }
+
+    #[test]
+    fn a_shard_is_as_far_as_its_slowest_lane() {
+        let mut checkpoint = Checkpoint::default();
+        checkpoint.advance("s", 0, 2, after("10"));
+        assert_eq!(checkpoint.position("s", 0, 2), Some(after("10")));
+        assert_eq!(checkpoint.position("s", 1, 2), None);
+        assert_eq!(checkpoint.position("s", 0, 3), None);
+        checkpoint.advance("s", 1, 2, after("9"));
+        checkpoint.advance("s", 0, 2, Position::End);
+        assert_eq!(checkpoint.position("s", 0, 3), Some(after("9")));
+        checkpoint.advance("s", 1, 2, Position::End);
+        assert_eq!(checkpoint.shards["s"], Position::End);
+        assert!(checkpoint.lanes.is_empty());
+    }
+
+    #[test]
+    fn a_checkpoint_without_lanes_holds_for_each_lane() {
+        let stored = r#"{"shards":{"s":{"After":"7"}},"failure":null}"#;
+        let checkpoint: Checkpoint = serde_json::from_str(stored).unwrap();
+        assert_eq!(checkpoint.position("s", 3, 4), Some(after("7")));
+    }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError, Txn, View};
 use quorate_metrics::Recorder;
 use quorate_sdk::{Actor, Client, Jobs};
@@ -27,11 +26,49 @@ pub struct DeliveryRegion {
 /// One background job of stream delivery.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Work {
-    /// Delivery for an event source mapping, identified by its UUID and the time of its last change.
-    Function(String, UnixMillis),
+    /// Delivery for an event source mapping, identified by its UUID. The job lasts through changes, and while the mapping is
+    /// disabled: dropping it would leave its invocations running beside those of its successor.
+    Function(String),
     Kinesis(KinesisDestination),
     /// The removal of a checkpoint whose event source mapping or Kinesis destination is gone.
     Forget(String),
+}
+
+impl DeliveryRegion {
+    /// Delivers with a mapping's present settings. Returns when they have changed, and no invocation is in flight.
+    async fn run_mapping(&self, uuid: &str) -> Result<(), CatalogError> {
+        let view = self.catalog.view();
+        let mut changes = view.subscribe();
+        let Some(mapping) = view.read::<Mapping>(uuid)?.map(|stored| stored.record) else {
+            return Ok(());
+        };
+        // A record that cannot be read counts as changed, and the next run reports the error.
+        let is_unchanged = || {
+            let present = view.read::<Mapping>(uuid);
+            matches!(present, Ok(Some(it)) if it.record.modified_at == mapping.modified_at)
+        };
+        let changed = async {
+            while is_unchanged() {
+                changes.changed().await.expect("the view is borrowed");
+            }
+        };
+        if mapping.is_disabled {
+            changed.await;
+            return Ok(());
+        }
+        let actor = Actor::authorized(&mapping.access_key);
+        let feed = Feed::open(
+            &self.catalog,
+            self.client.acting_as(actor),
+            uuid,
+            mapping.stream_arn.clone(),
+            mapping.since,
+            mapping.parallelism as usize,
+        )
+        .await?;
+        feed.run(&Function::new(&feed, uuid, &mapping), changed)
+            .await
+    }
 }
 
 impl Jobs for DeliveryRegion {
@@ -53,40 +90,14 @@ impl Jobs for DeliveryRegion {
             mappings.get(&it.id).is_none() && destinations.iter().all(|to| to.source != it.id)
         });
         let mut all = BTreeSet::from_iter(orphans.map(|it| Work::Forget(it.id.clone())));
-        all.extend(
-            mappings
-                .iter()
-                .filter(|it| !it.record.is_disabled)
-                .map(|it| Work::Function(it.id.clone(), it.record.modified_at)),
-        );
+        all.extend(mappings.iter().map(|it| Work::Function(it.id.clone())));
         all.extend(destinations.into_iter().map(Work::Kinesis));
         Ok(all)
     }
 
     async fn run(&self, work: &Work) -> Result<(), CatalogError> {
         match work {
-            Work::Function(uuid, _) => {
-                let Some(mapping) = self
-                    .catalog
-                    .view()
-                    .read::<Mapping>(uuid)?
-                    .map(|stored| stored.record)
-                else {
-                    return Ok(());
-                };
-                let client = self
-                    .client
-                    .acting_as(Actor::authorized(&mapping.access_key));
-                let feed = Feed::open(
-                    &self.catalog,
-                    client,
-                    uuid,
-                    mapping.stream_arn.clone(),
-                    mapping.since,
-                )
-                .await?;
-                feed.run(&Function::new(&feed, uuid, &mapping)).await;
-            }
+            Work::Function(uuid) => self.run_mapping(uuid).await?,
             Work::Kinesis(destination) => {
                 let source = &destination.source;
                 let feed = Feed::open(
@@ -95,14 +106,14 @@ impl Jobs for DeliveryRegion {
                     source,
                     self.client.arn("dynamodb", source),
                     None,
+                    1,
                 )
                 .await?;
-                feed.run(&Kinesis {
-                    feed: &feed,
+                let sink = Kinesis {
                     recorder: &self.recorder,
                     destination,
-                })
-                .await;
+                };
+                feed.run(&sink, std::future::pending()).await?;
             }
             Work::Forget(id) => {
                 self.catalog
