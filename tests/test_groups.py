@@ -5,7 +5,7 @@ import re
 
 import psycopg
 import pytest
-from harness.aws import error_of
+from harness.aws import client, error_of
 from harness.database import Database
 from harness.poll import until
 
@@ -271,3 +271,43 @@ def test_the_master_user_schedules_jobs_in_other_databases_but_not_as_the_admini
         with pytest.raises(psycopg.Error):
             jobs.execute("update cron.job set username = 'rdsadmin'")
     rds.delete("jobs")
+
+
+def test_rds_takes_names_in_any_case(rds, family):
+    api = rds.api
+    group = api.create_db_parameter_group(
+        DBParameterGroupName="Mixed", DBParameterGroupFamily=family.title(), Description="Kept"
+    )["DBParameterGroup"]
+    assert (group["DBParameterGroupFamily"], group["Description"]) == (family, "Kept")
+    options = api.create_option_group(
+        OptionGroupName="Mixed", EngineName="Postgres", MajorEngineVersion=family[8:], OptionGroupDescription="d"
+    )
+    assert options["OptionGroup"]["EngineName"] == "postgres"
+    api.create_db_subnet_group(
+        DBSubnetGroupName="Mixed", DBSubnetGroupDescription="d", SubnetIds=["subnet-a", "subnet-b"]
+    )
+    assert api.describe_db_engine_versions(Engine="Postgres", DBParameterGroupFamily=family.upper())["DBEngineVersions"]
+    groups = {"DBParameterGroupName": "MIXED", "DBSubnetGroupName": "MIXED", "OptionGroupName": "MIXED"}
+    rds.create("Mixed", Engine="Postgres", PreferredMaintenanceWindow="Mon:01:00-Mon:02:00", **groups)
+    made = rds.describe("MIXED")
+    assert (made["Engine"], made["PreferredMaintenanceWindow"]) == ("postgres", "mon:01:00-mon:02:00")
+    assert made["DBParameterGroups"][0]["DBParameterGroupName"] == made["DBSubnetGroup"]["DBSubnetGroupName"] == "mixed"
+    api.create_db_snapshot(DBInstanceIdentifier="MIXED", DBSnapshotIdentifier="Before")
+    assert len(api.describe_db_snapshots(DBSnapshotIdentifier="BEFORE")["DBSnapshots"]) == 1
+    cluster = api.create_db_cluster(
+        DBClusterIdentifier="Crowd", Engine="Aurora-PostgreSQL", MasterUsername="App", MasterUserPassword="Secret-123"
+    )["DBCluster"]
+    assert (cluster["Engine"], cluster["MasterUsername"]) == ("aurora-postgresql", "App")
+
+
+def test_elasticache_takes_names_in_any_case(region):
+    api = client(region, "elasticache")
+    group = api.create_cache_parameter_group(
+        CacheParameterGroupName="Mixed", CacheParameterGroupFamily="Redis7", Description="d"
+    )
+    assert group["CacheParameterGroup"]["CacheParameterGroupFamily"] == "redis7"
+    assert api.describe_cache_engine_versions(Engine="Redis", CacheParameterGroupFamily="REDIS7")["CacheEngineVersions"]
+    user = api.create_user(
+        UserId="Reader", UserName="Reader", Engine="Redis", AccessString="on ~* +@all", NoPasswordRequired=True
+    )
+    assert (user["UserId"], user["UserName"], user["Engine"]) == ("reader", "Reader", "redis")

@@ -134,6 +134,18 @@ impl Form {
         Ok(form)
     }
 
+    /// Converts the values of these parameters to lower case. For a list, that is each of its items.
+    #[must_use]
+    pub fn with_lower_case(mut self, parameters: &[&str]) -> Form {
+        for (name, value) in &mut self.values {
+            let parameter = name.split_once('.').map_or(name.as_str(), |(list, _)| list);
+            if parameters.contains(&parameter) {
+                value.text.make_ascii_lowercase();
+            }
+        }
+        self
+    }
+
     /// The request's top-level parameters, for an action's handler to read.
     #[must_use]
     pub fn root(&self) -> Params<'_> {

@@ -41,6 +41,8 @@ pub trait QueryApi: 'static {
     const SIGNING_NAME: &'static str;
     /// The XML namespace of the service's responses. The date in it is the API's version.
     const NAMESPACE: &'static str;
+    /// The request parameters that AWS takes in any case. Permission rules and handlers both get their values in lower case.
+    const CASELESS: &'static [&'static str];
     /// The API actions that the service offers.
     type Op: Operations;
     /// The service's handle on one region.
@@ -81,6 +83,10 @@ impl<A: QueryApi> QueryService<A> {
         }
     }
 
+    fn form(call: &Call) -> Result<Form, QueryError> {
+        Ok(Form::of_request(&call.target, &call.body)?.with_lower_case(A::CASELESS))
+    }
+
     fn parse_call<'a>(
         &'a self,
         call: &'a Call,
@@ -108,7 +114,7 @@ impl<A: QueryApi> QueryService<A> {
     }
 
     async fn answer(&self, call: &Call) -> Result<Response<Bytes>, A::Error> {
-        let form = Form::of_request(&call.target, &call.body)?;
+        let form = Self::form(call)?;
         let requested = self.parse_call(call, &form)?;
         let action = requested.action;
         let result = A::perform(requested).await?;
@@ -132,7 +138,7 @@ impl<A: QueryApi> Service for QueryService<A> {
 
     fn needs<'a>(&'a self, call: &'a Call, depth: Depth) -> Needs<'a> {
         let needs = async move {
-            let form = Form::of_request(&call.target, &call.body)?;
+            let form = Self::form(call)?;
             A::needs(self.parse_call(call, &form)?, depth).await
         };
         Box::pin(async move {

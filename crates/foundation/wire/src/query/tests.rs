@@ -107,6 +107,14 @@ fn a_target_with_a_query_string_is_read_with_the_body() {
     assert_eq!(form.root().text("Version"), Some("1"));
 }
 
+#[test]
+fn only_the_named_parameters_and_their_items_are_lowered() {
+    let form = Form::parse(b"Engine=MySQL&EngineMode=Own&Ids.member.1=A&Tags.1.Engine=B").unwrap();
+    let form = form.with_lower_case(&["Engine", "Ids"]);
+    let values = Vec::from_iter(form.pairs().map(|(_, value)| value));
+    assert_eq!(values, ["mysql", "Own", "a", "B"]);
+}
+
 proptest! {
     #[test]
     fn no_bytes_make_the_parser_panic(bytes in proptest::collection::vec(any::<u8>(), 0..512)) {

@@ -6,8 +6,20 @@ use quorate_wire::access::{Depth, Need};
 use quorate_wire::query_service::{QueryApi, QueryCall, QueryService};
 
 use crate::api::dispatch::dispatch;
+use crate::api::model::member as m;
 use crate::api::region::ElastiCacheRegion;
 use crate::api::{Context, ElastiCacheError, Reply, permissions};
+
+/// Engines, families, windows, and the names that ElastiCache stores in lower case. `UserName` is a login, and keeps its case.
+#[rustfmt::skip]
+const CASELESS: &[&str] = &[
+    m::CacheClusterId, m::CacheParameterGroupFamily, m::CacheParameterGroupName, m::CacheSubnetGroupName, m::Engine,
+    m::FinalSnapshotIdentifier, m::FinalSnapshotName, m::PreferredMaintenanceWindow, m::PrimaryClusterId,
+    m::ReplicationGroupId, m::ServerlessCacheName, m::ServerlessCacheSnapshotName, m::SnapshotName,
+    m::SnapshottingClusterId, m::SourceIdentifier, m::SourceServerlessCacheSnapshotName, m::SourceSnapshotName,
+    m::TargetServerlessCacheSnapshotName, m::TargetSnapshotName, m::UserGroupId, m::UserGroupIds, m::UserGroupIdsToAdd,
+    m::UserGroupIdsToRemove, m::UserId, m::UserIds, m::UserIdsToAdd, m::UserIdsToRemove,
+];
 
 /// ElastiCache, in all regions that a gateway serves.
 pub type ElastiCacheService = QueryService<ElastiCacheApi>;
@@ -18,6 +30,7 @@ pub struct ElastiCacheApi;
 impl QueryApi for ElastiCacheApi {
     const SIGNING_NAME: &'static str = "elasticache";
     const NAMESPACE: &'static str = "http://elasticache.amazonaws.com/doc/2015-02-02/";
+    const CASELESS: &'static [&'static str] = CASELESS;
     type Op = super::model::Op;
     type Region = ElastiCacheRegion;
     type Error = ElastiCacheError;

@@ -7,8 +7,29 @@ use quorate_wire::members::Request;
 use quorate_wire::query_service::{QueryApi, QueryCall, QueryService};
 
 use crate::api::dispatch::dispatch;
+use crate::api::model::member as m;
 use crate::api::region::RdsRegion;
 use crate::api::{Context, RdsError, Reply, permissions};
+
+/// Engines, families, windows, and the names that RDS stores in lower case. The name of a blue/green deployment keeps its case, as
+/// do those of databases and users.
+#[rustfmt::skip]
+const CASELESS: &[&str] = &[
+    m::BlueGreenDeploymentIdentifier, m::DBClusterEndpointIdentifier, m::DBClusterIdentifier, m::DBClusterIdentifiers,
+    m::DBClusterParameterGroupName, m::DBClusterSnapshotIdentifier, m::DBInstanceIdentifier, m::DBInstanceIdentifiers,
+    m::DBInstanceParameterGroupName, m::DBParameterGroupFamily, m::DBParameterGroupName, m::DBProxyEndpointName,
+    m::DBProxyName, m::DBSnapshotIdentifier, m::DBSubnetGroupName, m::DbClusterIdentifier, m::Engine, m::EngineName,
+    m::ExcludedMembers, m::FinalDBSnapshotIdentifier, m::GlobalClusterIdentifier, m::NewDBClusterIdentifier,
+    m::NewDBInstanceIdentifier, m::NewDBProxyEndpointName, m::NewDBProxyName, m::NewGlobalClusterIdentifier,
+    m::OptionGroupName, m::PreferredMaintenanceWindow, m::ReplicationSourceIdentifier, m::ResourceIdentifier,
+    m::SnapshotIdentifier, m::SourceDBClusterIdentifier, m::SourceDBClusterParameterGroupIdentifier,
+    m::SourceDBClusterSnapshotIdentifier, m::SourceDBInstanceArn, m::SourceDBInstanceIdentifier,
+    m::SourceDBParameterGroupIdentifier, m::SourceDBSnapshotIdentifier, m::SourceIdentifier, m::SourceIds,
+    m::StaticMembers, m::SubscriptionName, m::TargetDBClusterParameterGroupIdentifier,
+    m::TargetDBClusterParameterGroupName, m::TargetDBClusterSnapshotIdentifier, m::TargetDBInstanceIdentifier,
+    m::TargetDBParameterGroupIdentifier, m::TargetDBParameterGroupName, m::TargetDBSnapshotIdentifier,
+    m::TargetDbClusterIdentifier,
+];
 
 /// RDS, in all regions that a gateway serves.
 pub type RdsService = QueryService<RdsApi>;
@@ -19,6 +40,7 @@ pub struct RdsApi;
 impl QueryApi for RdsApi {
     const SIGNING_NAME: &'static str = "rds";
     const NAMESPACE: &'static str = "http://rds.amazonaws.com/doc/2014-10-31/";
+    const CASELESS: &'static [&'static str] = CASELESS;
     type Op = super::model::Op;
     type Region = RdsRegion;
     type Error = RdsError;
