@@ -136,6 +136,18 @@ def test_a_limited_key_is_forwarded_only_with_a_right_on_all_resources(region):
     assert taken(region).body == b"body"
 
 
+def test_a_region_that_does_not_run_has_the_first_regions_forwarded_resources(beside):
+    elsewhere = "eu-central-1"
+    template = {"Resources": {"It": {"Type": "AWS::SQS::Queue", "Properties": {"QueueName": "of-stack"}}}}
+    stacks = client(beside, "cloudformation", elsewhere)
+    stacks.create_stack(StackName="elsewhere", TemplateBody=json.dumps(template))
+    stacks.get_waiter("stack_create_complete").wait(StackName="elsewhere", WaiterConfig={"Delay": 1})
+    assert client(beside, "sqs", elsewhere).get_queue_url(QueueName="of-stack")
+    buckets = client(beside, "s3", elsewhere)
+    buckets.create_bucket(Bucket="elsewhere", CreateBucketConfiguration={"LocationConstraint": elsewhere})
+    client(beside, "s3").head_bucket(Bucket="elsewhere")
+
+
 def test_a_forwarded_iam_keeps_its_roles_and_quorate_keeps_its_own_users(beside):
     iam, trust = client(beside, "iam"), policy(allow("sts:AssumeRole", None, Principal="*"))
     role = iam.create_role(RoleName="theirs", AssumeRolePolicyDocument=trust)["Role"]["Arn"]

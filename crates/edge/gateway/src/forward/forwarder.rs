@@ -92,6 +92,12 @@ impl Forwarder {
         self.upstream(service).is_some()
     }
 
+    /// Whether the service's endpoint takes any region's name, and keeps separate resources for each. An endpoint with TLS is
+    /// assumed to be a real region. S3's buckets are global, and `CreateBucket` must be signed for the region that its body names.
+    pub(crate) fn emulates_regions(&self, service: &str) -> bool {
+        service != "s3" && self.upstream(service).is_some_and(|it| !it.has_tls())
+    }
+
     fn upstream(&self, service: &str) -> Option<&Upstream> {
         self.upstreams.get(service).or(self.upstreams.get(DEFAULT))
     }

@@ -282,8 +282,11 @@ impl ApiRequest<'_> {
             },
         };
         let region = mode.region(&scope.region);
-        if scope.region.parse::<RegionName>().is_err() {
-            // Substitute a real region: upstream endpoints accept AWS's region names, but not one like `localhost`.
+        // Stacks and triggers reach an emulator under the serving region's name, so clients must too. No endpoint accepts a name
+        // like `localhost`.
+        if self.backends.forwarder.emulates_regions(&scope.service)
+            || scope.region.parse::<RegionName>().is_err()
+        {
             scope.region = region.to_string();
         }
         let key = match self.key(&scope.access_key) {
