@@ -44,6 +44,50 @@ def test_database(quorate):
     with psycopg.connect(address, user="app", password="secret-123") as db:
         db.execute("create table only_once ()")
 """
+# No client here can reach AWS if the plugin fails: calls go only to the region, or to a proxy that is the suite's own.
+EVERY_SCOPE = """
+import os, socket
+import boto3, pytest
+from botocore.config import Config
+from botocore.exceptions import ProfileNotFound
+from pytest_quorate import QuorateError
+
+proxy = socket.create_server(("127.0.0.1", 0))
+through_proxy = Config(proxies={"https": "http://127.0.0.1:%d" % proxy.getsockname()[1]}, read_timeout=1,
+                       connect_timeout=1, retries={"total_max_attempts": 1})
+imported = boto3.client("sqs", config=through_proxy)
+
+def settings():
+    return boto3.client("dynamodb").meta.endpoint_url, boto3.DEFAULT_SESSION.get_credentials().access_key
+
+@pytest.fixture(scope="session", autouse=True)
+def of_session():
+    made = settings()
+    yield made
+    assert settings() == made
+
+@pytest.fixture(scope="module")
+def of_module(quorate_region):
+    return settings()
+
+def test_that_asks_for_nothing(of_session):
+    assert settings() == of_session
+
+@pytest.mark.without_quorate
+def test_that_is_meant_for_aws():
+    assert "AWS_ENDPOINT_URL" not in os.environ and settings() == ("http://elsewhere", "real")
+
+def test_each_scope_has_the_region(of_session, of_module, quorate):
+    assert of_session == of_module == settings() == (quorate.endpoint_url, quorate.environment["AWS_ACCESS_KEY_ID"])
+
+def test_profiles_are_hidden(quorate):
+    with pytest.raises(ProfileNotFound):
+        boto3.Session(profile_name="production")
+
+def test_a_client_from_import_time_sends_nothing(quorate):
+    with pytest.raises(QuorateError, match="amazonaws.com, and its call was not sent"):
+        imported.list_queues()
+"""
 
 
 @pytest.fixture(scope="module")
@@ -79,7 +123,8 @@ def suite(venv, tmp_path, temporary):
         "HOME": str(tmp_path),
         "TMPDIR": str(temporary),
         "AWS_PROFILE": "production",
-        "AWS_ENDPOINT_URL_DYNAMODB": "elsewhere",
+        "AWS_ENDPOINT_URL_DYNAMODB": "http://elsewhere",
+        "AWS_EC2_METADATA_DISABLED": "true",
         "QUORATE_DATA": "/dev/null/other",
     }
 
@@ -116,6 +161,20 @@ def test_the_example_passes_on_a_machine_without_engines(suite, temporary):
 def test_each_parallel_worker_has_its_own_region_with_the_given_options(suite):
     done = suite(OWN_DATABASE, "-n2", "--dist=each", "-o", "quorate_args=--region eu-west-1")
     assert done.returncode == 0 and "2 passed" in done.stdout, done.stdout
+
+
+def test_no_scope_meets_the_users_account(suite, tmp_path):
+    (tmp_path / ".aws").mkdir()
+    profile = "[production]\naws_access_key_id=real\naws_secret_access_key=real\nregion=us-west-2\n"
+    (tmp_path / ".aws/credentials").write_text(profile)
+    done = suite(EVERY_SCOPE, "--strict-markers")
+    assert done.returncode == 0 and "5 passed" in done.stdout, done.stdout
+
+
+def test_a_suite_that_needs_no_region_is_left_alone(suite):
+    text = "import os\ndef test_other():\n    assert os.environ['AWS_PROFILE'] == 'production'\n"
+    done = suite(text, "-o", "quorate_args=--no-such-option")
+    assert done.returncode == 0, done.stdout
 
 
 def test_a_region_that_does_not_start_says_why(suite):
