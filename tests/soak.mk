@@ -1,7 +1,7 @@
 ##@ Simulators and soaks, for longer than the checks run them
 
 .PHONY: simulate simulate-volume simulate-aurora simulate-global soak soak-aurora soak-region growth differential \
-	judge lives permissions damage
+	judge lives permissions damage stack-edits
 
 # The replicas' simulator is built for speed: it runs a process for each seed.
 simulate: ## Replicas in simulated time, by seed (SEEDS=1000 FROM=1; SEED=7 for one of them, with its story).
@@ -59,6 +59,10 @@ lives: build roots prefixes $(VENV)/ready ## Put a resource of each kind through
 permissions: build $(VENV)/ready ## Play generated calls as users with one Deny each, and check that it holds (SEEDS=200 FROM=1).
 	QUORATE_BIN=$(abspath $(TARGET))/debug/quorate PYTHONPATH=tests scripts/in-memory $(PYTHON) -m permissions \
 		$(if $(SEEDS),--seeds $(SEEDS)) $(if $(FROM),--first $(FROM)) $(if $(TRACE),--trace) $(ARGS)
+
+stack-edits: build $(VENV)/ready ## Edit templates with data in their resources, by seed (SEEDS=300 FROM=1).
+	QUORATE_EDIT_SEEDS=$(or $(SEEDS),300) QUORATE_EDIT_FROM=$(or $(FROM),1) $(UNDER_TEST) \
+		scripts/in-memory $(PYTHON) -m pytest -s tests/test_stacks_edited.py
 
 damage: build prefixes $(VENV)/ready ## Damage one copy of each kind of resource on three hosts, round after round (SEED=1 ROUNDS=10 ARGS="postgres table"; as root).
 	QUORATE_BIN=$(abspath $(TARGET))/debug/quorate PYTHONPATH=tests scripts/in-memory $(PYTHON) -m harness.damage_matrix \

@@ -5,7 +5,7 @@ import os
 import sys
 from pathlib import Path
 
-from .aws import client
+from .aws import MASTER, PASSWORD, client
 from .dynamodb import definitions, keys
 from .poll import until
 
@@ -25,6 +25,12 @@ def table(key="pk", **more):
         "BillingMode": "PAY_PER_REQUEST",
     }
     return resource("DynamoDB::Table", **usual | more)
+
+
+def database(**more):
+    usual = {"Engine": "postgres", "DBInstanceClass": "db.t3.micro", "AllocatedStorage": 20, "DBName": "shop"}
+    properties = usual | {"MasterUsername": MASTER, "MasterUserPassword": PASSWORD} | more
+    return resource("RDS::DBInstance", **{name: value for name, value in properties.items() if value is not None})
 
 
 def failing(*after):
@@ -63,9 +69,12 @@ class Stack:
     def describe(self):
         return self.api.describe_stacks(StackName=self.id or self.name)["Stacks"][0]
 
-    def wait(self, expected):
+    def settled(self):
         until(lambda: "PROGRESS" not in self.describe()["StackStatus"], SETTLED_S, f"{self.name} settles", pause=0.1)
-        found = self.describe()
+        return self.describe()
+
+    def wait(self, expected):
+        found = self.settled()
         reason = found.get("StackStatusReason", "")
         assert found["StackStatus"] == expected and "cleanup is incomplete" not in reason, (
             found["StackStatus"],
@@ -76,6 +85,35 @@ class Stack:
     def resources(self, field="PhysicalResourceId"):
         found = self.api.describe_stack_resources(StackName=self.name)["StackResources"]
         return {it["LogicalResourceId"]: it[field] for it in found}
+
+    def plan(self, template, **more):
+        """Creates the change set `next`, and returns its changes by logical id. None if it is empty."""
+        named = {"StackName": self.name, "ChangeSetName": "next"}
+        text = template if isinstance(template, str) else body(template)
+        made = self.api.create_change_set(**named, TemplateBody=text, Capabilities=["CAPABILITY_IAM"], **more)
+        self.id, found = made["StackId"], self.api.describe_change_set(**named)
+        if found["Status"] == "FAILED":
+            self.api.delete_change_set(**named)
+            return None
+        return {it["ResourceChange"]["LogicalResourceId"]: it["ResourceChange"] for it in found["Changes"]}
+
+    def execute(self, **more):
+        self.api.execute_change_set(StackName=self.name, ChangeSetName="next", **more)
+
+    def drift(self):
+        """The drifted resources by logical id: `DELETED`, or the paths and kinds of their differences."""
+        detection = self.api.detect_stack_drift(StackName=self.name)["StackDriftDetectionId"]
+        outcome = self.api.describe_stack_drift_detection_status(StackDriftDetectionId=detection)
+        assert outcome["DetectionStatus"] == "DETECTION_COMPLETE", outcome
+        found = self.api.describe_stack_resource_drifts(
+            StackName=self.name, StackResourceDriftStatusFilters=["MODIFIED", "DELETED"]
+        )["StackResourceDrifts"]
+        assert outcome["DriftedStackResourceCount"] == len(found)
+        return {
+            it["LogicalResourceId"]: {one["PropertyPath"]: one["DifferenceType"] for one in it["PropertyDifferences"]}
+            or "DELETED"
+            for it in found
+        }
 
     def outputs(self):
         return {it["OutputKey"]: it["OutputValue"] for it in self.describe()["Outputs"]}

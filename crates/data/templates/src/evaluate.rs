@@ -9,7 +9,7 @@ use crate::functions;
 use crate::parameters::typed;
 use crate::parse::WEIGHT_MAX;
 use crate::transforms::has_untranslated;
-use crate::value::{fields, items, text, weight};
+use crate::value::{children_mut, fields, items, text, weight};
 
 /// The key in a resource's attributes under which the value of `Ref` is stored.
 pub const REF: &str = "Ref";
@@ -27,6 +27,27 @@ pub struct Environment {
     pub parameters: BTreeMap<String, String>,
     /// The exports of other stacks.
     pub exports: BTreeMap<String, String>,
+    /// The region that stands in for `AWS::Region`, if that does not run.
+    pub serving_region: Option<String>,
+}
+
+impl Environment {
+    /// Puts the serving region into the zones, ARNs and replicas that name `AWS::Region`. Names that only contain it stay.
+    pub(crate) fn relocate(&self, properties: &mut Value) {
+        let Some((serving, claimed)) = self.serving_region.as_ref().zip(self.parameters.get("AWS::Region")) else {
+            return;
+        };
+        let mut waiting = vec![properties];
+        while let Some(value) = waiting.pop() {
+            match value {
+                Value::String(whole) => match whole.strip_prefix(claimed) {
+                    Some(zone @ ("" | "a" | "b" | "c")) => *whole = format!("{serving}{zone}"),
+                    _ => *whole = whole.replace(&format!(":{claimed}:"), &format!(":{serving}:")),
+                },
+                other => waiting.extend(children_mut(other)),
+            }
+        }
+    }
 }
 
 fn unknown() -> Value {

@@ -103,3 +103,28 @@ pub(crate) fn add_dependencies_by_name(
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Environment, Template, parse};
+
+    #[test]
+    fn slow_resources_run_side_by_side_unless_one_names_another_or_shares_its_cluster() {
+        let text = "Resources:
+            A: {Type: AWS::RDS::DBCluster, Properties: {DBClusterIdentifier: shop}}
+            B: {Type: AWS::RDS::DBInstance, Properties: {DBClusterIdentifier: shop}}
+            C: {Type: AWS::RDS::DBInstance, Properties: {DBClusterIdentifier: shop}}
+            D: {Type: AWS::RDS::DBInstance}
+            E: {Type: Other}
+            F: {Type: Other}";
+        let document = parse(text).unwrap();
+        let template = Template::new(&document, Environment::default()).unwrap();
+        let mut schedule = Schedule::new(&template.resources);
+        for expected in ["ADE", "BF", "C", ""] {
+            let wave = Vec::from_iter(std::iter::from_fn(|| schedule.start()).map(|it| it.1));
+            assert_eq!(String::from_iter(wave.iter().map(|it| it.id.as_str())), expected);
+            wave.iter().for_each(|it| schedule.end(it, true));
+        }
+    }
+}

@@ -196,10 +196,9 @@ impl<'a> Template<'a> {
 
     /// Evaluates a resource's properties before deployment. Values that depend on resources not yet created are unknown.
     pub fn preview(&self, id: &str, resources: &BTreeMap<String, Attributes>) -> Result<Value> {
-        properties(
-            &mut self.evaluator(resources),
-            &self.document["Resources"][id],
-        )
+        let mut all = properties(&mut self.evaluator(resources), &self.document["Resources"][id])?;
+        self.environment.relocate(&mut all);
+        Ok(all)
     }
 
     /// A resource's properties, once its dependencies exist.

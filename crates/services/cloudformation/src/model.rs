@@ -146,6 +146,9 @@ pub(crate) struct Stack {
     pub(crate) stable_definition: Option<String>,
     pub(crate) outputs: Vec<Output>,
     pub(crate) imports: BTreeSet<String>,
+    /// In test mode, the region that the stack's creator has named, if this one stands in for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) claimed_region: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) policy: Option<String>,
 }

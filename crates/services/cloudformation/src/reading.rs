@@ -17,6 +17,10 @@ pub(crate) async fn prepare_call(client: &Client, request: &Request) -> Result<(
     if input["SecretString"].is_object() {
         input["SecretString"] = generate_secret(&input["SecretString"])?.into();
     }
+    // The SDKs make this token, and emulators rely on it.
+    if ["CreateSecret", "UpdateSecret"].contains(&request.operation.as_str()) {
+        input["ClientRequestToken"] = quorate_sdk::new_uuid().into();
+    }
     if let Value::String(region) = take(&mut input, "CallRegion") {
         if let Some(Value::String(arn)) = input.get_mut("ResourceArn") {
             *arn = arn.replacen(client.region.as_str(), &region, 1);

@@ -46,7 +46,7 @@ impl StackRegion {
     }
 
     /// A stack, and the transaction that claims its name.
-    pub(crate) fn new_stack(&self, name: &str) -> Result<(Stack, Txn)> {
+    pub(crate) fn new_stack(&self, name: &str, claimed_region: Option<String>) -> Result<(Stack, Txn)> {
         if name.len() > 128
             || !name.starts_with(|c: char| c.is_ascii_alphabetic())
             || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
@@ -65,6 +65,7 @@ impl StackRegion {
                 .client
                 .arn("cloudformation", format!("stack/{name}/{id}")),
             created_at: UnixMillis::now(),
+            claimed_region,
             ..Stack::default()
         };
         Ok((stack, Txn::new().insert(name, &StackName { stack: id })))
@@ -153,7 +154,7 @@ impl StackRegion {
         parameters.extend(definition.resolved.clone());
         let pseudo = [
             ("AWS::AccountId", self.client.account.as_str()),
-            ("AWS::Region", self.client.region.as_str()),
+            ("AWS::Region", stack.claimed_region.as_deref().unwrap_or(self.client.region.as_str())),
             ("AWS::StackId", &stack.arn),
             ("AWS::StackName", &stack.name),
         ];
@@ -163,6 +164,7 @@ impl StackRegion {
             other.record.arn != stack.arn && other.record.status != Status::DeleteInProgress
         });
         Ok(Environment {
+            serving_region: stack.claimed_region.as_ref().map(|_| self.client.region.to_string()),
             parameters,
             exports: others
                 .flat_map(|other| other.record.exports())

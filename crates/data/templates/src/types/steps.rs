@@ -1,6 +1,7 @@
 //! Plans the next API call that brings a resource's applied settings nearer to the wanted ones. A rollback just makes the old
 //! settings the wanted ones.
 
+use quorate_wire::client::texts;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -27,6 +28,24 @@ impl Step {
             request,
             applied,
             is_optional: false,
+        }
+    }
+
+    /// Names the nodes or shards that a cache loses when it shrinks, which a template cannot: those with the highest ids.
+    pub fn name_leaving_nodes(&mut self, description: &Value) {
+        let Some(Request { input, .. }) = &mut self.request else {
+            return;
+        };
+        for (count, path, parameter) in [
+            ("NumCacheNodes", "CacheNodes.CacheNodeId", "CacheNodeIdsToRemove"),
+            ("NodeGroupCount", "NodeGroups.NodeGroupId", "NodeGroupsToRemove"),
+        ] {
+            let mut ids = texts(description, path);
+            ids.sort();
+            let staying = text(&input[count]).parse().unwrap_or(usize::MAX);
+            if staying < ids.len() {
+                input[parameter] = json!(ids[staying..]);
+            }
         }
     }
 

@@ -20,6 +20,8 @@ pub(super) struct Request<'a> {
     pub(super) region: &'a StackRegion,
     pub(super) input: &'a Input,
     pub(super) client: Client,
+    /// The region that the request is signed for, if it is another than the one that serves it.
+    pub(super) claimed_region: Option<String>,
 }
 
 pub(super) fn has_iam_resources(document: &Value) -> bool {
@@ -115,6 +117,7 @@ impl Request<'_> {
             (has_tags, "TagResource"),
             (untags, "UntagResource"),
             (lists, "ListStacks"),
+            (operation == Op::DetectStackDrift, "DetectStackResourceDrift"),
         ] {
             if applies {
                 let need = needs[0].for_action(format!("cloudformation:{dependent}"));

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::Response;
+use quorate_base::RegionName;
 use quorate_control::retry;
 use quorate_sdk::{Actor, Route, run_jobs};
 use quorate_templates::value::{fields, text};
@@ -12,6 +13,7 @@ use quorate_wire::error::{FrontDoorError, bad};
 use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal, Reply};
 use quorate_wire::model::Operations;
 use quorate_wire::service::{Answer, Call, Service, Side};
+use quorate_wire::sigv4::Scope;
 use quorate_wire::xml::Element;
 use serde_json::{Value, json};
 
@@ -36,7 +38,10 @@ impl Stacks {
     async fn read<'a>(&'a self, parsed: &'a Parsed<'_, Self>) -> Result<Request<'a>, Refusal> {
         let region = self.region(parsed.call)?;
         region.catalog.current_view().await?;
+        let scope = Scope::peek(&parsed.call.target, &parsed.call.headers);
+        let claimed = scope.and_then(|scope| scope.region.parse::<RegionName>().ok());
         Ok(Request {
+            claimed_region: claimed.filter(|it| *it != region.client.region).map(|it| it.to_string()),
             region,
             input: &parsed.input,
             client: region.client.acting_as(Actor::of(parsed.call, NAME)),

@@ -53,10 +53,11 @@ impl Job<'_> {
             return Ok(());
         }
         for _ in 0..STEPS_MAX {
-            self.wait_until_settled(own, resource).await?;
-            let Some(step) = next(resource)? else {
+            let found = self.wait_until_settled(own, resource).await?;
+            let Some(mut step) = next(resource)? else {
                 return Ok(());
             };
+            step.name_leaving_nodes(&found);
             self.take_step(own, resource, step).await?;
         }
         Err(failed(format!(

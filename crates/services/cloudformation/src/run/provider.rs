@@ -133,12 +133,10 @@ impl Job<'_> {
         reason: &str,
     ) -> bool {
         let is_mapping = matches!(provider, Provider::Own(own) if own.api == "lambda");
-        let is_own_mistake =
-            reason.contains("InvalidParameterValue") && self.client.endpoints.forwards("lambda");
-        let is_of_other_source =
-            !text(&resource.deployed.properties["EventSourceArn"]).contains(":dynamodb:");
-        self.may_skip(provider, resource)
-            && (!is_mapping || !is_own_mistake || is_of_other_source || reason.contains(SKIPPED))
+        let is_of_table = text(&resource.deployed.properties["EventSourceArn"]).contains(":dynamodb:");
+        let lacks_other = reason.contains(SKIPPED) || reason.contains("Function not found");
+        let is_own_mistake = is_mapping && is_of_table && reason.contains("InvalidParameterValue") && !lacks_other;
+        self.may_skip(provider, resource) && !is_own_mistake
     }
 
     /// Marks a resource as skipped, and removes the remains of its failed creation.

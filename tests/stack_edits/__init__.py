@@ -1,0 +1,1 @@
+"""Random edits of a template whose resources hold data (docs/design/stacks.md)."""
