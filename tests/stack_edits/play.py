@@ -15,10 +15,14 @@ EDITS = 8
 # Each seed has tables, and by its remainder one resource with an engine.
 ENGINES = {0: Instance, 2: Cache, 4: Instance, 6: Cluster, 8: Instance}
 ENGINES_EVERY = 12
-# What AWS refuses too, and the failure that an edit asks for.
+# The parts of a status's reason that are no fault: what AWS refuses too, and the failure that an edit asks for.
 REFUSALS = (
     "^Bad: ",
-    "User Initiated",
+    "^User Initiated",
+    "^The cleanup is incomplete",
+    "Not rolled back",
+    "protected against deletion|Cannot delete protected",
+    "^EGroup: .*(still members|in use)",
     "more than one GSI",
     "Cannot change time-to-live attribute name",
     "not supported on stack with disable-rollback",
@@ -151,10 +155,11 @@ class Play:
         found = self.stack.settled()
         status, reason = found["StackStatus"], found.get("StackStatusReason", "")
         self.story.append(f"  {what}: {status} {reason[:400]}")
-        events = self.stack.api.describe_stack_resources(StackName=self.stack.name)["StackResources"]
-        is_excused = any(name in reason for name in self.deleted_by_hand) or re.search("|".join(REFUSALS), reason)
-        assert status == "UPDATE_COMPLETE" or is_excused or "Bad: " in reason, "an update that AWS takes has failed"
-        assert not any("IN_PROGRESS" in it["ResourceStatus"] for it in events), events
+        resources = self.stack.api.describe_stack_resources(StackName=self.stack.name)["StackResources"]
+        for part in filter(None, re.split(r"(?=\b(?:T\d|E|EGroup|EWriter|Bad): )", reason)):
+            is_excused = any(name in part for name in self.deleted_by_hand) or re.search("|".join(REFUSALS), part)
+            assert is_excused, "an update that AWS takes has failed"
+        assert not any("IN_PROGRESS" in it["ResourceStatus"] for it in resources), resources
         return status
 
     def after_success(self, changes):

@@ -34,7 +34,11 @@ pub struct Environment {
 impl Environment {
     /// Puts the serving region into the zones, ARNs and replicas that name `AWS::Region`. Names that only contain it stay.
     pub(crate) fn relocate(&self, properties: &mut Value) {
-        let Some((serving, claimed)) = self.serving_region.as_ref().zip(self.parameters.get("AWS::Region")) else {
+        let Some((serving, claimed)) = self
+            .serving_region
+            .as_ref()
+            .zip(self.parameters.get("AWS::Region"))
+        else {
             return;
         };
         let mut waiting = vec![properties];

@@ -123,7 +123,10 @@ mod tests {
         let mut schedule = Schedule::new(&template.resources);
         for expected in ["ADE", "BF", "C", ""] {
             let wave = Vec::from_iter(std::iter::from_fn(|| schedule.start()).map(|it| it.1));
-            assert_eq!(String::from_iter(wave.iter().map(|it| it.id.as_str())), expected);
+            assert_eq!(
+                String::from_iter(wave.iter().map(|it| it.id.as_str())),
+                expected
+            );
             wave.iter().for_each(|it| schedule.end(it, true));
         }
     }

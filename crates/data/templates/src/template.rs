@@ -196,7 +196,10 @@ impl<'a> Template<'a> {
 
     /// Evaluates a resource's properties before deployment. Values that depend on resources not yet created are unknown.
     pub fn preview(&self, id: &str, resources: &BTreeMap<String, Attributes>) -> Result<Value> {
-        let mut all = properties(&mut self.evaluator(resources), &self.document["Resources"][id])?;
+        let mut all = properties(
+            &mut self.evaluator(resources),
+            &self.document["Resources"][id],
+        )?;
         self.environment.relocate(&mut all);
         Ok(all)
     }

@@ -46,7 +46,11 @@ impl StackRegion {
     }
 
     /// A stack, and the transaction that claims its name.
-    pub(crate) fn new_stack(&self, name: &str, claimed_region: Option<String>) -> Result<(Stack, Txn)> {
+    pub(crate) fn new_stack(
+        &self,
+        name: &str,
+        claimed_region: Option<String>,
+    ) -> Result<(Stack, Txn)> {
         if name.len() > 128
             || !name.starts_with(|c: char| c.is_ascii_alphabetic())
             || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
@@ -154,7 +158,13 @@ impl StackRegion {
         parameters.extend(definition.resolved.clone());
         let pseudo = [
             ("AWS::AccountId", self.client.account.as_str()),
-            ("AWS::Region", stack.claimed_region.as_deref().unwrap_or(self.client.region.as_str())),
+            (
+                "AWS::Region",
+                stack
+                    .claimed_region
+                    .as_deref()
+                    .unwrap_or(self.client.region.as_str()),
+            ),
             ("AWS::StackId", &stack.arn),
             ("AWS::StackName", &stack.name),
         ];
@@ -164,7 +174,10 @@ impl StackRegion {
             other.record.arn != stack.arn && other.record.status != Status::DeleteInProgress
         });
         Ok(Environment {
-            serving_region: stack.claimed_region.as_ref().map(|_| self.client.region.to_string()),
+            serving_region: stack
+                .claimed_region
+                .as_ref()
+                .map(|_| self.client.region.to_string()),
             parameters,
             exports: others
                 .flat_map(|other| other.record.exports())

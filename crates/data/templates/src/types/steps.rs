@@ -37,8 +37,16 @@ impl Step {
             return;
         };
         for (count, path, parameter) in [
-            ("NumCacheNodes", "CacheNodes.CacheNodeId", "CacheNodeIdsToRemove"),
-            ("NodeGroupCount", "NodeGroups.NodeGroupId", "NodeGroupsToRemove"),
+            (
+                "NumCacheNodes",
+                "CacheNodes.CacheNodeId",
+                "CacheNodeIdsToRemove",
+            ),
+            (
+                "NodeGroupCount",
+                "NodeGroups.NodeGroupId",
+                "NodeGroupsToRemove",
+            ),
         ] {
             let mut ids = texts(description, path);
             ids.sort();

@@ -242,6 +242,13 @@ fn retyped_key<'v>(
         })
 }
 
+/// Takes the indexes that somebody has deleted out of the applied settings.
+pub(super) fn forget_deleted_indexes(applied: &mut Value, description: &Value) {
+    if let Some(Value::Array(all)) = applied.get_mut(INDEXES) {
+        all.retain(|index| find(&description[INDEXES], "IndexName", index).is_some());
+    }
+}
+
 /// Refuses what AWS's handlers refuse in one update of a table.
 pub(super) fn check_update(applied: &Value, wanted: &Value) -> Result<()> {
     let changes = |list: &str, key| {

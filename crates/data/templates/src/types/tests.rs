@@ -13,7 +13,10 @@ fn of(kind: &str) -> &'static ResourceType {
 /// The inputs of all calls from one state of the settings to another.
 fn calls(own: &ResourceType, mut applied: Value, wanted: &Value, is_final: bool) -> Vec<Value> {
     let mut all = Vec::new();
-    while let Some(step) = own.next_step(&Identity::default(), &applied, wanted, is_final).unwrap() {
+    while let Some(step) = own
+        .next_step(&Identity::default(), &applied, wanted, is_final)
+        .unwrap()
+    {
         all.extend(step.request.map(|it| json!({ it.operation: it.input })));
         applied = step.applied;
     }
@@ -34,18 +37,33 @@ fn each_property_of_a_type_with_data_is_changed_in_place_replaces_or_is_listed_a
     for (kind, expected) in refused {
         let own = of(kind);
         let is_handled = |property: &str| {
-            let renamed = own.rename.iter().find(|(path, _)| path.split('.').next() == Some(property));
+            let renamed = own
+                .rename
+                .iter()
+                .find(|(path, _)| path.split('.').next() == Some(property));
             let setting = renamed.map_or(property, |(_, setting)| setting);
             own.may_replace(property)
                 || own.rule(setting).is_origin
                 || own.passive.contains(setting)
                 || own.schema().attributes.contains(property)
                 || own.all_parts().any(|part| part.setting == setting)
-                || own.modify.as_ref().is_some_and(|call| own.parameters(call).contains(setting))
+                || own
+                    .modify
+                    .as_ref()
+                    .is_some_and(|call| own.parameters(call).contains(setting))
                 || (own.api == "dynamodb" && super::tables::SETTINGS.contains(&setting))
         };
-        let rest = own.schema().properties.iter().map(String::as_str).filter(|it| !is_handled(it));
-        assert_eq!(BTreeSet::from_iter(rest), expected.split(' ').collect(), "{kind}");
+        let rest = own
+            .schema()
+            .properties
+            .iter()
+            .map(String::as_str)
+            .filter(|it| !is_handled(it));
+        assert_eq!(
+            BTreeSet::from_iter(rest),
+            expected.split(' ').collect(),
+            "{kind}"
+        );
     }
 }
 
@@ -72,17 +90,30 @@ fn only_the_changes_that_replace_at_aws_do() {
     ];
     for (kind, property, old, new, expected) in cases {
         let [old, new] = [old, new].map(|value| json!({ property: value }));
-        assert_eq!(of(kind).replaces(property, &old, &new), expected, "{kind} {old} {new}");
+        assert_eq!(
+            of(kind).replaces(property, &old, &new),
+            expected,
+            "{kind} {old} {new}"
+        );
     }
 }
 
 #[test]
 fn a_replica_is_promoted_last_and_gets_its_own_password_after_that() {
-    let (own, applied) = (of("RDS::DBInstance"), json!({ "SourceDBInstanceIdentifier": "old" }));
+    let (own, applied) = (
+        of("RDS::DBInstance"),
+        json!({ "SourceDBInstanceIdentifier": "old" }),
+    );
     let wanted = json!({ "MasterUserPassword": "new" });
-    assert_eq!(calls(own, applied.clone(), &wanted, false), [json!(null); 0]);
+    assert_eq!(
+        calls(own, applied.clone(), &wanted, false),
+        [json!(null); 0]
+    );
     let last = calls(own, applied, &wanted, true);
-    assert!(last[0]["PromoteReadReplica"].is_object() && last[1]["ModifyDBInstance"]["MasterUserPassword"] == "new");
+    assert!(
+        last[0]["PromoteReadReplica"].is_object()
+            && last[1]["ModifyDBInstance"]["MasterUserPassword"] == "new"
+    );
 }
 
 #[test]
@@ -91,11 +122,20 @@ fn a_rollback_keeps_an_upgrade_with_its_parameter_group_and_puts_back_the_rest()
     let stable = json!({ "Engine": "postgres", "EngineVersion": "15" });
     let wanted = json!({ "Engine": "postgres", "EngineVersion": "17", "DBParameterGroupName": "new", "MultiAZ": true });
     let live = json!({ "EngineVersion": "15.4", "DBParameterGroups": [{ "DBParameterGroupName": "default" }], "MultiAZ": false });
-    let former = own.read_before_update(&mut stable.clone(), &wanted, LiveResource::described(live));
+    let former =
+        own.read_before_update(&mut stable.clone(), &wanted, LiveResource::described(live));
     let target = own.rollback_target(&wanted, &stable, &former);
-    assert_eq!(Vec::from_iter(target.kept.keys()), ["DBParameterGroupName", "EngineVersion"]);
-    let [call] = &calls(own, wanted, &target.wanted, false)[..] else { panic!("one call puts it back") };
-    assert_eq!(call["ModifyDBInstance"], json!({ "ApplyImmediately": true, "DBInstanceIdentifier": "", "MultiAZ": false }));
+    assert_eq!(
+        Vec::from_iter(target.kept.keys()),
+        ["DBParameterGroupName", "EngineVersion"]
+    );
+    let [call] = &calls(own, wanted, &target.wanted, false)[..] else {
+        panic!("one call puts it back")
+    };
+    assert_eq!(
+        call["ModifyDBInstance"],
+        json!({ "ApplyImmediately": true, "DBInstanceIdentifier": "", "MultiAZ": false })
+    );
     let mut applied = target.wanted.clone();
     own.end_rollback(&mut applied, &target, &stable);
     assert_eq!(applied, stable);
@@ -109,7 +149,15 @@ fn a_change_counts_as_made_only_if_the_resource_shows_it() {
     let former = SettingValues::from([("DBInstanceClass".into(), json!("small"))]);
     for (class, is_made) in [("small", false), ("large", true)] {
         assert_eq!(own.has_change(&before, &after, &live(class)), is_made);
-        assert_eq!(own.abandoned_change(&former, &after, &live(class)).is_none(), is_made);
+        assert_eq!(
+            own.abandoned_change(&former, &after, &live(class))
+                .is_none(),
+            is_made
+        );
     }
-    assert!(!own.has_change(&json!({}), &json!({ "DBParameterGroupName": "missing" }), &live("small")));
+    assert!(!own.has_change(
+        &json!({}),
+        &json!({ "DBParameterGroupName": "missing" }),
+        &live("small")
+    ));
 }

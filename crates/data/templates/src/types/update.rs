@@ -82,6 +82,9 @@ impl ResourceType {
         wanted: &Value,
         live: LiveResource,
     ) -> SettingValues {
+        if self.api == "dynamodb" {
+            tables::forget_deleted_indexes(applied, &live.description);
+        }
         let pending = fields(live.pending()).map(|(name, _)| name.as_str());
         let names =
             BTreeSet::from_iter(differing(applied, wanted).chain(pending).map(str::to_owned));

@@ -51,7 +51,10 @@ impl Request<'_> {
         let input = self.input;
         Ok(match (input.change_set_type.text(), self.find_stack()?) {
             (Some("CREATE" | "IMPORT"), None) => {
-                let (mut stack, txn) = self.region.new_stack(input.stack_name.required_text()?, self.claimed_region.clone())?;
+                let (mut stack, txn) = self.region.new_stack(
+                    input.stack_name.required_text()?,
+                    self.claimed_region.clone(),
+                )?;
                 let txn = stack.enter(
                     Status::ReviewInProgress,
                     Some("User Initiated".into()),

@@ -117,7 +117,10 @@ impl Request<'_> {
             (has_tags, "TagResource"),
             (untags, "UntagResource"),
             (lists, "ListStacks"),
-            (operation == Op::DetectStackDrift, "DetectStackResourceDrift"),
+            (
+                operation == Op::DetectStackDrift,
+                "DetectStackResourceDrift",
+            ),
         ] {
             if applies {
                 let need = needs[0].for_action(format!("cloudformation:{dependent}"));

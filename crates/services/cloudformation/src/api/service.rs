@@ -41,7 +41,9 @@ impl Stacks {
         let scope = Scope::peek(&parsed.call.target, &parsed.call.headers);
         let claimed = scope.and_then(|scope| scope.region.parse::<RegionName>().ok());
         Ok(Request {
-            claimed_region: claimed.filter(|it| *it != region.client.region).map(|it| it.to_string()),
+            claimed_region: claimed
+                .filter(|it| *it != region.client.region)
+                .map(|it| it.to_string()),
             region,
             input: &parsed.input,
             client: region.client.acting_as(Actor::of(parsed.call, NAME)),

@@ -147,9 +147,10 @@ impl Request<'_> {
                 stored.record.name
             ))),
             None => {
-                let (mut stack, txn) = self
-                    .region
-                    .new_stack(self.input.stack_name.required_text()?, self.claimed_region.clone())?;
+                let (mut stack, txn) = self.region.new_stack(
+                    self.input.stack_name.required_text()?,
+                    self.claimed_region.clone(),
+                )?;
                 stack.is_protected = self.input.enable_termination_protection.is_true();
                 let definition = self.definition(&stack).await?;
                 self.deploy(stack, &definition, Status::CreateInProgress, txn)

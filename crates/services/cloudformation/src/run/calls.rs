@@ -30,7 +30,7 @@ pub(super) fn says(error: &ApiError, phrases: &[&str]) -> bool {
 fn is_busy(error: &ApiError) -> bool {
     let is_of_state = error.code.starts_with("Invalid") && error.code.contains("State");
     (is_of_state || says(error, &["resourceinuse", "modified multiple times"]))
-        && !says(error, &["already"])
+        && !says(error, &["already", "still members"])
 }
 
 impl Job<'_> {

@@ -90,7 +90,13 @@ impl Job<'_> {
     ) -> Result<Vec<String>> {
         // Delete in reverse order of creation, which is known to work. Templates omit some dependencies, as when two resources get
         // a name from one parameter.
-        left.sort_by_key(|resource| Reverse(resource.position));
+        // Groups go last, since a database keeps one that its template no longer names.
+        let is_group = |it: &Resource| {
+            ["ParameterGroup", "OptionGroup"]
+                .iter()
+                .any(|end| it.deployed.kind.ends_with(end))
+        };
+        left.sort_by_key(|resource| (is_group(resource), Reverse(resource.position)));
         let mut stuck: Vec<Resource> = Vec::new();
         let mut failures = Vec::new();
         loop {

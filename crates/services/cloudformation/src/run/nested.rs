@@ -107,7 +107,9 @@ impl Job<'_> {
                 Status::UpdateInProgress,
             ),
             None => {
-                let (stack, txn) = self.region.new_stack(&resource.identity.name, self.stack().claimed_region.clone())?;
+                let (stack, txn) = self
+                    .region
+                    .new_stack(&resource.identity.name, self.stack().claimed_region.clone())?;
                 (stack, txn, Status::CreateInProgress)
             }
         };

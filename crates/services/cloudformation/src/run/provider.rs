@@ -133,9 +133,11 @@ impl Job<'_> {
         reason: &str,
     ) -> bool {
         let is_mapping = matches!(provider, Provider::Own(own) if own.api == "lambda");
-        let is_of_table = text(&resource.deployed.properties["EventSourceArn"]).contains(":dynamodb:");
+        let is_of_table =
+            text(&resource.deployed.properties["EventSourceArn"]).contains(":dynamodb:");
         let lacks_other = reason.contains(SKIPPED) || reason.contains("Function not found");
-        let is_own_mistake = is_mapping && is_of_table && reason.contains("InvalidParameterValue") && !lacks_other;
+        let is_own_mistake =
+            is_mapping && is_of_table && reason.contains("InvalidParameterValue") && !lacks_other;
         self.may_skip(provider, resource) && !is_own_mistake
     }
 
