@@ -34,7 +34,7 @@ WITHOUT_RESOURCE = words("""
     GetSessionToken GetTargetResourceType ListActions ListExperimentTemplates ListGlobalTables ListGroups ListKeys
     ListMetrics ListPolicies ListRoles ListSecrets ListTables ListTargetResourceTypes ListUsers ListVirtualMFADevices
     LookupEvents PutMetricData SimulateCustomPolicy GetTagKeys GetTagValues ListExports ListImports ListStacks
-    ValidateTemplate
+    ValidateTemplate DescribeStackDriftDetectionStatus
 """)
 
 

@@ -33,9 +33,11 @@ DRAWS = 24
 _TAGS = [{"Key": "some", "Value": "some"}]
 _BOUNDS = {"Minimum": 1000, "Maximum": 2000}
 _LIMITS = {"CacheUsageLimits": {"DataStorage": {**_BOUNDS, "Unit": "GB"}, "ECPUPerSecond": _BOUNDS}}
+_IMPORTED = {"ResourceType": "AWS::DynamoDB::Table", "LogicalResourceId": "T", "ResourceIdentifier": {"TableName": "t"}}
 # Members whose samples lack a part that gives a key its value.
 _FURTHER = {
     "AssumeRole": [{"Tags": _TAGS, "TransitiveTagKeys": ["some"]}],
+    "CreateChangeSet": [{"ResourcesToImport": [_IMPORTED]}],
     "CreateGrant": [{"Constraints": {"EncryptionContextEquals": {"some": "some"}}}],
     "CreateServerlessCache": [_LIMITS],
     "GetResourceMetrics": [{"MetricQueries": [{"Metric": "db.load.avg", "GroupBy": {"Group": "db.user"}}]}],

@@ -95,6 +95,8 @@ def least_policy(call, arns):
     # The stacks of the check have other tags.
     if call.operation in ("CreateChangeSet", "UpdateStack") and "Tags" in given:
         needed["cloudformation:UntagResource"] = "*"
+    if call.operation == "DetectStackDrift":
+        needed["cloudformation:DetectStackResourceDrift"] = "*"
     if call.operation == "DescribeStacks" and "StackName" not in given:
         needed["cloudformation:ListStacks"] = "*"
     for (operation, member), actions in _OF_GUIDES.items():

@@ -45,7 +45,6 @@ MISSING = {
     ],
     "The parameter that would need it is refused, or has no effect.": [
         "application-autoscaling:RegisterScalableTarget needs iam:PassRole",
-        "cloudformation:UpdateStack needs cloudformation:SetStackPolicy",
         "pi:ListAvailableResourceDimensions needs pi:*",
         "rds:*DBCluster* on rds:og",
         "rds:ModifyDBSnapshot on rds:og",

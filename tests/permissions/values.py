@@ -74,6 +74,7 @@ def proxy_with(secret):
 
 # Required members. Any other gets a sample of its shape.
 _VALUES = {
+    "cloudformation": {"LogicalResourceId": "some"},
     "application-autoscaling": READ_UNITS,
     "cloudwatch": {
         "StartTime": "2026-01-01T00:00:00Z",
@@ -142,7 +143,10 @@ VALUES = {service: by_word(table) for service, table in _VALUES.items()}
 
 # Optional members without which an operation fails or does nothing.
 _EXTRAS = {
-    "cloudformation": {"CreateStack UpdateStack CreateChangeSet ValidateTemplate": {"TemplateBody": body(INERT)}},
+    "cloudformation": {
+        "CreateStack UpdateStack CreateChangeSet ValidateTemplate": {"TemplateBody": body(INERT)},
+        "SetStackPolicy": {"StackPolicyBody": policy(allow("Update:*", Principal="*"))},
+    },
     "lambda": {"CreateEventSourceMapping": MAPPING},
     "application-autoscaling": {
         "RegisterScalableTarget": UNITS,
