@@ -225,7 +225,7 @@ NO_SLOTS = words(
     ExclusiveStartShardId ExclusiveStartStreamArn ExclusiveStartTableName FinalDBSnapshotIdentifier
     FinalSnapshotIdentifier FinalSnapshotName NewDBClusterIdentifier NewDBInstanceIdentifier NewGroupName NewUserName
     RoleSessionName CreateChangeSet.ChangeSetName ExportName LogicalResourceId NewDBProxyName NewDBProxyEndpointName
-    NewName NewGlobalClusterIdentifier """
+    NewName NewGlobalClusterIdentifier LogicalResourceIds StackDriftDetectionId """
     # A rule has no tags. test_insights_keys.py checks its ARN.
     "RuleName "
     # Words.
