@@ -85,3 +85,24 @@ def test_an_app_that_names_another_region_finds_its_own(region):
     there("ec2").create_subnet(
         VpcId=stack.resources()["Vpc"], CidrBlock="10.0.2.0/24", AvailabilityZone="eu-central-1a"
     )
+
+
+def test_a_name_that_the_emulator_changes_replaces_no_table(region):
+    def template(**topic):
+        return {"N": resource("SNS::Topic", **topic), "T": table(TableName={"Fn::Sub": "of-${N.TopicName}"})}
+
+    stack = Stack(region, "renamed")
+    stack.deploy(template())
+    name = stack.resources()["T"]
+    stack.deploy(template(DisplayName="one") | {"Bad": failing("T")}, "UPDATE_ROLLBACK_COMPLETE")
+    stack.deploy(template(DisplayName="two"))
+    assert stack.resources()["T"] == name
+    stack.deploy(template(TopicName="own"))
+    assert stack.resources()["T"] == "of-own"
+
+
+def test_a_forwarded_keys_policy_may_have_one_statement(region):
+    statement = {"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "kms:*", "Resource": "*"}
+    Stack(region, "key").deploy(
+        {"K": resource("KMS::Key", KeyPolicy={"Version": "2012-10-17", "Statement": statement})}
+    )

@@ -1,10 +1,13 @@
 """A stack's later deployments: what they keep, what they put into effect, and what a rollback puts back."""
 
+import contextlib
+
 import psycopg
 import pytest
+import redis
 
 from harness.aws import PASSWORD, client
-from harness.caches import Caches
+from harness.caches import Caches, primary_of
 from harness.database import Database
 from harness.dynamodb import definitions, dynamodb, index, items_of, put, wait_active
 from harness.stacks import Stack, database, failing, get, resource, table
@@ -28,7 +31,7 @@ def with_failure(resources):
 
 
 def replica_of(logical, **more):
-    unset = dict.fromkeys(("MasterUsername", "MasterUserPassword", "DBName"))
+    unset = dict.fromkeys(("Engine", "MasterUsername", "MasterUserPassword", "DBName"))
     return database(SourceDBInstanceIdentifier=logical and get(logical), **unset, **more)
 
 
@@ -58,7 +61,8 @@ def test_a_replica_is_promoted_only_by_an_update_that_succeeds(region, rds):
     names = stack.resources()
     session(region, rds, stack, "Old").ask("create table kept as select 1")
     rds.api.promote_read_replica(DBInstanceIdentifier=names["ByHand"])
-    promoted = {"Db": database(MasterUsername=None, DBName=None, MasterUserPassword="a-new-password")}
+    promoted = {"Db": database(MasterUserPassword="a-new-password", DBInstanceIdentifier=names["Db"])}
+    assert stack.plan(promoted)["Db"]["Replacement"] == "False"
     stack.deploy(with_failure(promoted), ROLLED_BACK)
     assert rds.describe(names["Db"])["ReadReplicaSourceDBInstanceIdentifier"] == names["Old"]
     stack.deploy(promoted)
@@ -262,3 +266,52 @@ def test_independent_resources_are_created_side_by_side(region):
     statuses = [it["ResourceStatus"] for it in events if it["LogicalResourceId"] in resources]
     assert statuses == ["CREATE_IN_PROGRESS"] * 12 + ["CREATE_COMPLETE"] * 12
     stack.delete()
+
+
+def test_a_cache_takes_one_token_at_a_time_and_no_rollback_opens_it(region):
+    def template(**access):
+        small = {"Engine": "redis", "CacheNodeType": "cache.t3.micro", "ReplicationGroupDescription": "d"}
+        user = {"UserName": "default", "Engine": "redis", "AccessString": "on ~* +@all", "Passwords": [tokens[2]]}
+        return {
+            "User": resource("ElastiCache::User", UserId="own", **user),
+            "Users": resource("ElastiCache::UserGroup", UserGroupId="own", Engine="redis", UserIds=[get("User")]),
+            "G": resource("ElastiCache::ReplicationGroup", TransitEncryptionEnabled=True, **small, **access),
+        }
+
+    def accepted():
+        at = primary_of(
+            api.describe_replication_groups(ReplicationGroupId=stack.resources()["G"])["ReplicationGroups"][0]
+        )
+        passing = []
+        for token in [None, *tokens]:
+            with contextlib.suppress(redis.AuthenticationError, redis.ResponseError):
+                redis.Redis(at["Address"], at["Port"], password=token, ssl=True, ssl_ca_certs=region.ca_file()).get("a")
+                passing.append(token)
+        return passing
+
+    stack, api, tokens = Stack(region, "tokens"), Caches(region).api, [letter * 20 for letter in "abc"]
+    stack.deploy(template(AuthToken=tokens[0]))
+    for change, token in [({"AuthToken": tokens[1]}, tokens[1]), ({"UserGroupIds": [get("Users")]}, tokens[2])]:
+        before = accepted()
+        stack.deploy(with_failure(template(**change)), ROLLED_BACK)
+        assert accepted() == before
+        stack.deploy(template(**change))
+        assert accepted() == [token]
+    stack.delete()
+
+
+def test_a_rollback_brings_back_a_secrets_value_and_needs_no_secret_that_is_gone(region):
+    def template(length, **more):
+        return {
+            "S": resource("SecretsManager::Secret", Name="generated", GenerateSecretString={"PasswordLength": length}),
+            "Copy": resource("SecretsManager::Secret", SecretString="{{resolve:secretsmanager:source}}", **more),
+        }
+
+    stack, secrets = Stack(region, "secretive"), client(region, "secretsmanager")
+    secrets.create_secret(Name="source", SecretString="any")
+    stack.deploy(template(20))
+    secrets.put_secret_value(SecretId="generated", SecretString="rotated")
+    stack.deploy(with_failure(template(30)), ROLLED_BACK)
+    assert secrets.get_secret_value(SecretId="generated")["SecretString"] == "rotated"
+    secrets.delete_secret(SecretId="source", ForceDeleteWithoutRecovery=True)
+    stack.deploy(template(20, Description="new"), ROLLED_BACK)

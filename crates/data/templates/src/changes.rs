@@ -24,6 +24,9 @@ pub struct Deployed {
     pub on_delete: RemovalPolicy,
     /// `UpdateReplacePolicy`.
     pub on_replace: RemovalPolicy,
+    /// The live values of the replacing properties. They are read when a template adds one, which may only say what is so.
+    #[serde(skip)]
+    pub inherent: Value,
 }
 
 /// The kind of a change.
@@ -71,6 +74,18 @@ impl Change {
     }
 }
 
+fn replacement(old: &Deployed, new: &Value, property: &str) -> Replacement {
+    match ResourceType::named(&old.kind) {
+        Some(own) if !own.may_replace(property) => Replacement::False,
+        Some(own) if !is_unknown(&new[property]) && own.replaces(property, old, new) => {
+            Replacement::True
+        }
+        Some(_) if !is_unknown(&new[property]) => Replacement::False,
+        // Replacement is uncertain if it depends on an unknown value, on a forwarded service, or on a nested template.
+        _ => Replacement::Conditional,
+    }
+}
+
 /// Computes the change set that brings a stack's deployed resources in line with the template.
 pub fn changes(
     template: &Template<'_>,
@@ -103,18 +118,9 @@ pub fn changes(
         let own = ResourceType::named(&old.kind);
         let new = template.preview(&declared.id, &known)?;
         for name in differing(&old.properties, &new) {
-            let replacement = match own {
-                Some(own) if !own.may_replace(name) => Replacement::False,
-                Some(own)
-                    if !is_unknown(&new[name]) && own.replaces(name, &old.properties, &new) =>
-                {
-                    Replacement::True
-                }
-                Some(_) if !is_unknown(&new[name]) => Replacement::False,
-                // Replacement is uncertain if it depends on an unknown value, on a forwarded service, or on a nested template.
-                _ => Replacement::Conditional,
-            };
-            change.properties.insert(name.to_owned(), replacement);
+            change
+                .properties
+                .insert(name.to_owned(), replacement(old, &new, name));
         }
         let group = own.and_then(ResourceType::parameter_group_property);
         if let Some(group) =

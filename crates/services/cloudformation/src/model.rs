@@ -6,7 +6,7 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Record, Stored, Txn, View};
 use quorate_sdk::Actor;
 use quorate_templates::types::{Identity, SettingValues, Step};
-use quorate_templates::{Change, Deployed, Output, REF};
+use quorate_templates::{Attributes, Change, Deployed, Output, REF};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -301,7 +301,9 @@ pub(crate) struct ReferenceValues {
 pub(crate) struct Undo {
     /// The live values of the settings that the update has changed.
     pub(crate) settings: SettingValues,
-    pub(crate) references: BTreeMap<String, Value>,
+    pub(crate) references: ReferenceValues,
+    /// A forwarded resource's attributes before an update that has not renamed it.
+    pub(crate) attributes: Attributes,
 }
 
 impl Resource {

@@ -55,6 +55,24 @@ pub(crate) async fn describe(
     Ok(answer.and_then(|answer| at(&answer, &own.at).first().copied().cloned()))
 }
 
+/// Reads a resource's inherent properties, if the properties `new` may state one of them.
+pub(crate) async fn read_inherent(
+    client: &Client,
+    resource: &Resource,
+    new: &Value,
+) -> Result<Value> {
+    let gains =
+        |own: &&ResourceType| own.gains_replacing_property(&resource.deployed.properties, new);
+    let Some(own) = ResourceType::named(&resource.deployed.kind).filter(gains) else {
+        return Ok(Value::Null);
+    };
+    let found = describe(client, own, &resource.identity, &resource.wanted).await?;
+    let found = found.filter(|_| !resource.applied.is_null());
+    Ok(found
+        .map(|it| own.inherent_properties(&resource.identity.name, &it))
+        .unwrap_or_default())
+}
+
 /// Reads all that a service shows of a resource. None if it does not exist.
 pub(crate) async fn read_live(
     client: &Client,

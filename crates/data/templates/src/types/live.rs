@@ -227,7 +227,11 @@ fn project(like: &Value, nodes: &[&Value], key: Option<&str>) -> Option<Value> {
                 let id = json!(texts(node, key).pop()?);
                 match list.iter().find(|it| is_same(&it[key], &id)) {
                     Some(like) => project(like, &[node], None),
-                    None => Some(json!({ key: id, "Value": texts(node, "Value").pop() })),
+                    None => {
+                        let mut added = json!({ key: id });
+                        set(&mut added, "Value", json!(texts(node, "Value").pop()));
+                        Some(added)
+                    }
                 }
             };
             Some(nodes.iter().filter_map(item).collect())

@@ -5,11 +5,13 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use quorate_wire::client::texts;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::table::{Call, ResourceType};
 use super::tables;
+use crate::changes::Deployed;
 use crate::value::{differing, is_off, is_same, is_true, items, text};
 
 /// The properties that hold passwords and the like. Their dynamic references are resolved for each call, and never stored.
@@ -73,6 +75,8 @@ pub(super) struct Rule {
     pub(super) is_verified: bool,
     /// A setting whose removal must come before a change of this one.
     pub(super) after: Option<String>,
+    /// A setting whose change sends this one along.
+    pub(super) along_with: Option<String>,
     /// The call that shows the setting, if the resource's description does not.
     pub(super) read: Option<Call>,
     /// The path of the live value. Without it, that is the setting's name, and the value is unknown if nothing is there.
@@ -135,13 +139,15 @@ impl ResourceType {
         self.replacement_rule(property).is_some()
     }
 
-    pub(crate) fn replaces(&self, property: &str, old: &Value, new: &Value) -> bool {
+    pub(crate) fn replaces(&self, property: &str, deployed: &Deployed, new: &Value) -> bool {
+        let old = &deployed.properties;
         let (before, after) = (&old[property], &new[property]);
-        let is_equal = if property == self.name && self.is_lower_case {
-            text(before).eq_ignore_ascii_case(&text(after))
-        } else {
-            self.rule(self.setting_of(property)).is_equal(before, after)
+        let equals = |other: &Value| match property == self.name && self.is_lower_case {
+            true => text(other).eq_ignore_ascii_case(&text(after)),
+            false => self.rule(self.setting_of(property)).is_equal(other, after),
         };
+        let is_equal =
+            equals(before) || (text(before).is_empty() && equals(&deployed.inherent[property]));
         match self.replacement_rule(property).filter(|_| !is_equal) {
             None => false,
             Some(ReplacementRule::Always) => true,
@@ -154,12 +160,42 @@ impl ResourceType {
         }
     }
 
+    /// Whether `new` has a replacing property that `old` lacks, so that [`Deployed::inherent`] must be read.
+    #[must_use]
+    pub fn gains_replacing_property(&self, old: &Value, new: &Value) -> bool {
+        differing(old, new).any(|it| self.may_replace(it) && text(&old[it]).is_empty())
+    }
+
+    /// The values of the replacing properties in a resource's description.
+    #[must_use]
+    pub fn inherent_properties(&self, name: &str, description: &Value) -> Value {
+        let live = |property: &'_ String| {
+            let setting = self.setting_of(property);
+            let value = match &texts(
+                description,
+                self.rule(setting).live.as_deref().unwrap_or(setting),
+            )[..]
+            {
+                _ if *property == self.name => name.to_owned(),
+                [value] => value.clone(),
+                _ => return None,
+            };
+            Some((property.clone(), value))
+        };
+        self.schema()
+            .properties
+            .iter()
+            .filter(|it| self.may_replace(it))
+            .filter_map(live)
+            .collect()
+    }
+
     /// The properties whose change from `old` to `new` takes a new resource.
     pub fn replacement_causes<'a>(
         &'a self,
-        old: &'a Value,
+        old: &'a Deployed,
         new: &'a Value,
     ) -> impl Iterator<Item = &'a str> {
-        differing(old, new).filter(move |property| self.replaces(property, old, new))
+        differing(&old.properties, new).filter(move |property| self.replaces(property, old, new))
     }
 }

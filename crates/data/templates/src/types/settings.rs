@@ -93,6 +93,10 @@ impl ResourceType {
                 take(settings, "UseLatestRestorableTime");
             }
             "AWS::KMS::Key" => {
+                // moto takes only a list of statements.
+                if let Some(statement) = settings.pointer_mut("/Policy/Statement") {
+                    *statement = json!(items(statement));
+                }
                 if text(&take(settings, "Enabled")) == "false" {
                     settings["Disabled"] = json!(true);
                 }

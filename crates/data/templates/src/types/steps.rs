@@ -187,7 +187,20 @@ impl ResourceType {
         if let Some(step) = self.modification(identity, applied, wanted)? {
             return Ok(Some(step));
         }
-        for part in self.all_parts() {
+        self.next_part(identity, applied, wanted)
+    }
+
+    /// The next call that sets or changes a setting with calls of its own.
+    fn next_part(
+        &self,
+        identity: &Identity,
+        applied: &Value,
+        wanted: &Value,
+    ) -> Result<Option<Step>> {
+        for part in self
+            .all_parts()
+            .filter(|part| !self.waits(&part.setting, applied, wanted))
+        {
             // Among a list setting's items with the same key, only the first counts. Otherwise they would overwrite each other
             // forever.
             for new in part
@@ -209,11 +222,27 @@ impl ResourceType {
                             self.kind
                         );
                     }
-                    return Ok(Some(step(part, call, new, true)));
+                    let unconfirmed = json!({ "Unconfirmed": new });
+                    let (call, outcome) = match &part.confirm {
+                        Some(confirm) if old == Some(&unconfirmed) => (Some(confirm), new),
+                        Some(_) => (call, &unconfirmed),
+                        None => (call, new),
+                    };
+                    return Ok(Some(Step {
+                        request: call.map(|call| self.request(call, identity, wanted, new)),
+                        applied: part.changed(applied, outcome, true),
+                        is_optional: part.is_optional,
+                    }));
                 }
             }
         }
         Ok(None)
+    }
+
+    /// Whether a setting must stay until another one has been removed.
+    fn waits(&self, name: &str, applied: &Value, wanted: &Value) -> bool {
+        let first = self.rule(name).after.as_ref();
+        first.is_some_and(|first| !applied[first].is_null() && wanted[first].is_null())
     }
 
     fn modification(
@@ -227,11 +256,9 @@ impl ResourceType {
                 || (self.api == "dynamodb" && tables::SETTINGS.contains(&name))
         };
         let mut step = Step::new(None, applied.clone());
-        let waits = |name: &str| {
-            let first = self.rule(name).after.as_ref();
-            first.is_some_and(|first| !applied[first].is_null() && wanted[first].is_null())
-        };
-        for name in differing(applied, wanted).filter(|name| !has_own_steps(name) && !waits(name)) {
+        for name in differing(applied, wanted)
+            .filter(|name| !has_own_steps(name) && !self.waits(name, applied, wanted))
+        {
             set(&mut step.applied, name, wanted[name].clone());
             // A resource that exists has had its origin. Only a rollback, which never replaces it, gets here with another.
             if self.passive.contains(name) || self.rule(name).is_origin {
@@ -261,6 +288,17 @@ impl ResourceType {
                     call.sends_all && self.parameters(call).contains(*name) && !has_own_steps(name)
                 }) {
                     request.input[name] = value.clone();
+                }
+            }
+        }
+        if let Some(Request { input, .. }) = &mut step.request {
+            for (name, rule) in &self.rules {
+                if rule
+                    .along_with
+                    .as_ref()
+                    .is_some_and(|other| input.get(other).is_some())
+                {
+                    set(input, name, wanted[name].clone());
                 }
             }
         }

@@ -141,6 +141,8 @@ pub(super) struct Part {
     pub(super) set: Option<Call>,
     /// The API call to use instead of `set` when this numeric setting of a CloudFormation resource decreases.
     pub(super) decrease: Option<Call>,
+    /// The API call that must follow `set` in an update.
+    pub(super) confirm: Option<Call>,
     pub(super) unset: Option<Call>,
     /// Whether changing the setting takes two calls: `unset`, then `set`.
     pub(super) resets: bool,

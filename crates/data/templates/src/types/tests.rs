@@ -90,8 +90,12 @@ fn only_the_changes_that_replace_at_aws_do() {
     ];
     for (kind, property, old, new, expected) in cases {
         let [old, new] = [old, new].map(|value| json!({ property: value }));
+        let deployed = crate::Deployed {
+            properties: old.clone(),
+            ..Default::default()
+        };
         assert_eq!(
-            of(kind).replaces(property, &old, &new),
+            of(kind).replaces(property, &deployed, &new),
             expected,
             "{kind} {old} {new}"
         );
@@ -160,4 +164,19 @@ fn a_change_counts_as_made_only_if_the_resource_shows_it() {
         &json!({ "DBParameterGroupName": "missing" }),
         &live("small")
     ));
+}
+
+#[test]
+fn a_clusters_upgrade_takes_its_instances_group_along() {
+    let own = of("RDS::DBCluster");
+    let applied = json!({ "EngineVersion": "15", "DBInstanceParameterGroupName": "new" });
+    for (change, expected) in [
+        ("EngineVersion", json!("new")),
+        ("BackupRetentionPeriod", json!(null)),
+    ] {
+        let mut wanted = applied.clone();
+        wanted[change] = json!("17");
+        let input = &calls(own, applied.clone(), &wanted, false)[0]["ModifyDBCluster"];
+        assert_eq!(input["DBInstanceParameterGroupName"], expected);
+    }
 }

@@ -11,7 +11,7 @@ use super::live::LiveResource;
 use super::table::ResourceType;
 use super::tables;
 use crate::error::Result;
-use crate::value::{differing, fields, is_off, is_same, is_true, set, text};
+use crate::value::{differing, fields, is_off, is_same, is_true, items, set, text};
 
 /// Settings' values by name. Null stands for a value that was absent or not known.
 pub type SettingValues = BTreeMap<String, Value>;
@@ -29,6 +29,16 @@ pub struct RollbackTarget {
 #[must_use]
 pub fn applies_immediately(settings: &Value) -> bool {
     !text(&settings["ApplyImmediately"]).eq_ignore_ascii_case("false")
+}
+
+/// A dynamic reference to a secret's present value, which may have been generated, rotated or set by hand.
+fn current_version(secret: &Value) -> Value {
+    let is_current = |(_, stages): &(&String, &Value)| items(stages).contains(&json!("AWSCURRENT"));
+    let version = fields(&secret["VersionIdsToStages"]).find(is_current);
+    json!(version.map(|(id, _)| format!(
+        "{{{{resolve:secretsmanager:{}:SecretString:::{id}}}}}",
+        text(&secret["ARN"])
+    )))
 }
 
 impl ResourceType {
@@ -63,12 +73,22 @@ impl ResourceType {
                 .is_some_and(|call| self.parameters(call).contains(name))
     }
 
-    /// Takes over the spelling of the wanted settings where it makes no difference.
-    pub fn respell(&self, applied: &mut Value, wanted: &Value) {
+    /// Counts as applied what an update has no call for: another spelling, and the changes that the gate has found not to replace
+    /// the resource.
+    pub fn accept_without_call(&self, applied: &mut Value, wanted: &Value) {
         for (name, value) in fields(wanted) {
-            if applied
-                .get(name)
-                .is_some_and(|old| self.rule(name).is_equal(old, value))
+            let has_call = self
+                .all_parts()
+                .any(|part| part.setting == *name && part.set.is_some())
+                || self
+                    .modify
+                    .as_ref()
+                    .is_some_and(|call| self.parameters(call).contains(name))
+                || tables::SETTINGS.contains(&name.as_str());
+            if (self.may_replace(self.property_of(name)) && !has_call)
+                || applied
+                    .get(name)
+                    .is_some_and(|old| self.rule(name).is_equal(old, value))
             {
                 applied[name] = value.clone();
             }
@@ -96,6 +116,10 @@ impl ResourceType {
         let mut former = SettingValues::new();
         for name in names.into_iter().filter(|name| self.is_overwritten(name)) {
             let (old, new) = (applied[&name].clone(), &wanted[&name]);
+            if name == "SecretString" {
+                former.insert(name, current_version(&live.description));
+                continue;
+            }
             let value = match self.live_value(&name, new, &live) {
                 _ if new.is_null() => Value::Null,
                 _ if self.has(&name, new, &live) == Some(true) => new.clone(),

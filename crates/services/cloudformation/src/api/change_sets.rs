@@ -114,7 +114,7 @@ impl Request<'_> {
             None => {}
         }
         let definition = self.definition(&stack).await?;
-        let changes = self.changes(&stack, &definition)?;
+        let changes = self.changes(&stack, &definition).await?;
         let imports = self
             .imports(&stack, &definition, changes.as_deref().unwrap_or_default())
             .await?;
@@ -170,7 +170,9 @@ impl Request<'_> {
             Status::UpdateInProgress
         };
         // Recompute the changes: an imported export may have changed since, and with it which resources are replaced.
-        let present = self.changes(&stack, &self.region.definition(&set.id)?.record)?;
+        let present = self
+            .changes(&stack, &self.region.definition(&set.id)?.record)
+            .await?;
         require(present == set.record.changes, || {
             "The change set is obsolete. Create a new one.".into()
         })?;

@@ -1,5 +1,7 @@
 //! Resolves the stack, the template with its parameters, and the permissions of a CloudFormation request.
 
+use std::collections::BTreeMap;
+
 use quorate_control::Stored;
 use quorate_sdk::Client;
 use quorate_templates::value::{fields, is_true, text};
@@ -14,6 +16,7 @@ use super::model::{Input, Op};
 use crate::definition::{fetch, prepare};
 use crate::error::Failure;
 use crate::model::{ChangeSet, Definition, Resource, Stack, Status};
+use crate::reading::read_inherent;
 use crate::region::StackRegion;
 
 pub(super) struct Request<'a> {
@@ -198,17 +201,30 @@ impl Request<'_> {
     }
 
     /// The resource changes that a new template and parameters would make to a stack. None if the stack already has them.
-    pub(super) fn changes(
+    pub(super) async fn changes(
         &self,
         stack: &Stack,
         new: &Definition,
     ) -> Result<Option<Vec<Change>>, Failure> {
         let old = &self.region.definition(&stack.definition)?.record;
-        let resources = self.region.resources(stack)?;
+        let mut resources = self.region.resources(stack)?;
+        let template = self.region.template(stack, new)?;
+        for declared in &template.resources {
+            let Some(resource) = resources.get_mut(&declared.id) else {
+                continue;
+            };
+            let properties = template.preview(&declared.id, &BTreeMap::new())?;
+            resource.deployed.inherent =
+                match read_inherent(&self.client, resource, &properties).await {
+                    // The caller may leave such calls to the stack's role. The replacement is then announced, to be safe.
+                    Err(Failure::Api(_)) => Value::Null,
+                    read => read?,
+                };
+        }
         let deployed = resources
             .iter()
             .map(|(id, resource)| (id.as_str(), &resource.deployed));
-        let changes = changes(&self.region.template(stack, new)?, deployed.collect())?;
+        let changes = changes(&template, deployed.collect())?;
         let is_settled = |resource: &Resource| match resource.status {
             Status::CreateSkipped => self.region.skips_other_types,
             status => matches!(status, Status::CreateComplete | Status::UpdateComplete),

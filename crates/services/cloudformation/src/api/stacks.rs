@@ -167,7 +167,7 @@ impl Request<'_> {
         }
         require_updatable(stack)?;
         let definition = self.definition(stack).await?;
-        require(self.changes(stack, &definition)?.is_some(), || {
+        require(self.changes(stack, &definition).await?.is_some(), || {
             "No updates are to be performed.".into()
         })?;
         self.deploy(

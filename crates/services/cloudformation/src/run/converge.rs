@@ -7,29 +7,39 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use quorate_control::Txn;
 use quorate_templates::types::ResourceType;
-use quorate_templates::value::is_same;
+use quorate_templates::value::{differing, is_same};
 use quorate_templates::{Attributes, Declared, Schedule, Template, UpdateAction};
 use serde_json::{Value, json};
 
 use super::job::Job;
 use super::provider::Provider;
 use crate::error::{Result, failed};
-use crate::model::{NOT_ROLLED_BACK, Resource, Status};
+use crate::model::{NOT_ROLLED_BACK, Resource, Status, Undo};
 
 /// The resources of a stack that this run has deployed.
 #[derive(Default)]
 struct Progress {
     attributes: BTreeMap<String, Attributes>,
+    /// The attributes as they would be if the forwarded endpoint updated its resources in place.
+    intended_attributes: BTreeMap<String, Attributes>,
     record_ids: BTreeMap<String, String>,
     /// The parameter groups that this operation has changed, and the clusters that use them.
     retuned: BTreeSet<String>,
+}
+
+/// A resource's evaluated properties.
+pub(super) struct Properties {
+    pub(super) actual: Value,
+    /// The same with the attributes that AWS would have kept. An emulator recreates a resource for any change, and its new name or
+    /// id must replace nothing of ours.
+    pub(super) intended: Value,
 }
 
 /// One resource's part in a deployment.
 struct Assignment<'t> {
     declared: &'t Declared,
     position: usize,
-    properties: Result<Value>,
+    properties: Result<Properties>,
     /// The records of the logical id. It has several while it is being replaced.
     records: Vec<Resource>,
     depends_on: BTreeSet<String>,
@@ -44,11 +54,14 @@ impl Progress {
         (position, declared): (usize, &'t Declared),
         records: Vec<Resource>,
     ) -> Assignment<'t> {
-        let properties = if declared.kind.starts_with("AWS::Serverless::") {
-            Ok(json!({}))
-        } else {
-            template.properties(&declared.id, &self.attributes)
+        let evaluate = |attributes| match declared.kind.starts_with("AWS::Serverless::") {
+            true => Ok(json!({})),
+            false => template.properties(&declared.id, attributes),
         };
+        let properties = evaluate(&self.attributes).and_then(|actual| {
+            let intended = evaluate(&self.intended_attributes)?;
+            Ok(Properties { actual, intended })
+        });
         let dependencies = declared.depends_on.iter();
         Assignment {
             declared,
@@ -121,6 +134,9 @@ impl Job<'_> {
                     {
                         progress.retuned.insert(id.clone());
                     }
+                    let mut intended = resource.deployed.attributes.clone();
+                    intended.extend(resource.undo.into_iter().flat_map(|it| it.attributes));
+                    progress.intended_attributes.insert(id.clone(), intended);
                     progress.record_ids.insert(id.clone(), resource.id);
                     progress
                         .attributes
@@ -144,6 +160,17 @@ impl Job<'_> {
             .await?;
         let is_passed_over = self.stack().operation.passed_over.contains(&declared.id);
         let provider = Provider::of(&declared.kind);
+        if matches!(provider, Provider::Other) && resource.is_stable && resource.undo.is_none() {
+            let is_name = |it: &str| it.ends_with("Name") && it != "DisplayName";
+            let is_renamed =
+                differing(&resource.deployed.properties, &properties.intended).any(is_name);
+            let attributes = (!is_renamed).then(|| resource.deployed.attributes.clone());
+            resource.undo = Some(Undo {
+                attributes: attributes.unwrap_or_default(),
+                ..Undo::default()
+            });
+        }
+        let properties = properties.actual;
         let is_edited = !is_same(&resource.deployed.properties, &properties);
         let restarts = assignment.is_retuned
             && !is_passed_over

@@ -3,15 +3,16 @@
 //! Invariant: only this file makes a [`Clearance`], and no resource is deleted without one.
 
 use quorate_templates::types::ResourceType;
-use quorate_templates::value::is_off;
 use quorate_templates::{
     Declared, Deployed, RemovalPolicy, Replacement, StackPolicy, UpdateAction,
 };
 use serde_json::Value;
 
+use super::converge::Properties;
 use super::job::Job;
 use crate::error::{Result, failed};
 use crate::model::{ChangeSet, Resource, Status};
+use crate::reading::read_inherent;
 
 /// The leave to delete a resource.
 #[derive(Clone, Copy)]
@@ -49,19 +50,23 @@ impl Job<'_> {
     pub(super) async fn choose(
         &self,
         declared: &Declared,
-        properties: &Value,
+        properties: &Properties,
         mut records: Vec<Resource>,
     ) -> Result<Resource> {
-        let new = self.new_resource(declared, properties);
+        let new = self.new_resource(declared, &properties.actual);
         let own = ResourceType::named(&declared.kind);
+        for present in &mut records {
+            let read = || read_inherent(&self.client, present, &properties.actual);
+            present.deployed.inherent = self.despite_outages(read).await?;
+        }
         let cause = |present: &Resource| {
-            let old = &present.deployed.properties;
-            // An update may tidy away where the data came from. Its rollback does not fetch that again.
-            let is_put_back =
-                |name: &&str| self.is_rollback() && present.is_stable && is_off(&old[*name]);
-            own?.replacement_causes(old, properties)
-                .find(|name| !is_put_back(name))
-                .map(str::to_owned)
+            // A rollback never exchanges the data that it returns to, even if the template's values have changed meanwhile.
+            let own =
+                own.filter(|own| !(self.is_rollback() && present.is_stable && own.holds_data))?;
+            let causes = |new| own.replacement_causes(&present.deployed, new);
+            let mut shared = causes(&properties.actual)
+                .filter(|it| causes(&properties.intended).any(|other| other == *it));
+            shared.next().map(str::to_owned)
         };
         if records.iter().any(|it| it.deployed.kind != declared.kind) {
             return Err(failed("Update of resource type is not permitted."));
@@ -128,13 +133,11 @@ impl Job<'_> {
                 "CloudFormation cannot update a stack when a custom-named resource requires replacing, as {cause} does. Rename {} and update the stack again.",
                 new.identity.name
             )
-        } else if self.is_rollback() && holds_data {
-            format!("The rollback would replace it, because {cause} has changed.")
         } else if stack.operation.is_rollback_disabled && !present.physical_id().is_empty() {
             format!(
                 "Replacement type updates not supported on stack with disable-rollback. {cause} has changed."
             )
-        } else if holds_data && !self.is_announced(present)? {
+        } else if holds_data && !self.is_rollback() && !self.is_announced(present)? {
             format!(
                 "The change set did not announce its replacement, which {cause} now requires. Create a new change set."
             )

@@ -88,12 +88,12 @@ impl Job<'_> {
         is_retuned: bool,
     ) -> Result<Value> {
         resource.undo.get_or_insert_with(|| Undo {
-            references: resource.references.values.clone(),
+            references: resource.references.clone(),
             ..Undo::default()
         });
         self.read_references(own, resource).await?;
         resource.wanted = self.settings(own, resource)?;
-        own.respell(&mut resource.applied, &resource.wanted);
+        own.accept_without_call(&mut resource.applied, &resource.wanted);
         own.check_update(&resource.applied, &resource.wanted)?;
         for name in differing(&resource.applied, &resource.wanted) {
             resource.kept.remove(name);
@@ -130,7 +130,10 @@ impl Job<'_> {
     ) -> Result<Option<Value>> {
         let undo = resource.undo.clone();
         if let Some(undo) = &undo {
-            resource.references.values.clone_from(&undo.references);
+            resource
+                .references
+                .values
+                .clone_from(&undo.references.values);
         }
         let stable = self.settings(own, resource)?;
         if own.reading(&resource.identity, &stable).is_some()
@@ -140,8 +143,13 @@ impl Job<'_> {
             (resource.applied, resource.wanted) = (stable.clone(), stable);
             return Ok(None);
         }
-        self.read_secrets(own, resource).await?;
-        own.respell(&mut resource.applied, &stable);
+        if undo
+            .as_ref()
+            .is_some_and(|undo| undo.references.digests != resource.references.digests)
+        {
+            self.read_secrets(own, resource).await?;
+        }
+        own.accept_without_call(&mut resource.applied, &stable);
         let target = own.rollback_target(
             &resource.applied,
             &stable,

@@ -35,17 +35,6 @@ impl Job<'_> {
             values.insert(name.clone(), value);
         }
         resource.references.values = values;
-        // Earlier versions recorded such settings with their references.
-        let unresolved: Value = fields(&resource.applied)
-            .filter(is_plain)
-            .map(|(name, value)| (name, value.clone()))
-            .collect();
-        let wanted = self.settings(own, resource)?;
-        for (name, _) in
-            fields(&unresolved).filter(|(name, _)| own.may_replace(own.property_of(name)))
-        {
-            set(&mut resource.applied, name, wanted[name].clone());
-        }
         self.read_secrets(own, resource).await
     }
 
