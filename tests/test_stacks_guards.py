@@ -9,7 +9,7 @@ from harness.aws import client, error_of
 from harness.database import Database
 from harness.dynamodb import definitions, dynamodb, index, items_of, make_table, put, wait_active
 from harness.poll import until
-from harness.stacks import Stack, body, database, resource, table
+from harness.stacks import Stack, body, database, failing, resource, table
 
 pytestmark = pytest.mark.rotates("details of stacks, beyond the main path")
 
@@ -47,6 +47,8 @@ def test_a_database_and_a_table_are_imported_unchanged_and_then_managed(region, 
     stack.execute()
     stack.wait("IMPORT_COMPLETE")
     assert stack.drift()["Db"]["/BackupRetentionPeriod"] == "NOT_EQUAL"
+    corrected = template | {"Db": database(BackupRetentionPeriod=2) | DELETED, "Bad": failing("Db")}
+    assert "Not rolled back: MasterUserPassword" in stack.deploy(corrected, "UPDATE_ROLLBACK_COMPLETE")
     template["T"] = table(TableClass="STANDARD_INFREQUENT_ACCESS") | RETAINED
     template["Db"]["Properties"]["BackupRetentionPeriod"] = 3
     stack.deploy(template)

@@ -285,7 +285,9 @@ def test_a_cache_takes_one_token_at_a_time_and_no_rollback_opens_it(region):
         passing = []
         for token in [None, *tokens]:
             with contextlib.suppress(redis.AuthenticationError, redis.ResponseError):
-                redis.Redis(at["Address"], at["Port"], password=token, ssl=True, ssl_ca_certs=region.ca_file()).get("a")
+                redis.Redis(
+                    at["Address"], at["Port"], password=token, ssl=True, ssl_ca_certs=region.ca_file(), retry=None
+                ).get("a")
                 passing.append(token)
         return passing
 

@@ -178,6 +178,7 @@ impl<'a> Evaluator<'a> {
                     return self.substitute(&pattern, &variables);
                 }
             }
+            ("Fn::Transform", _) => bail!("Quorate offers no custom macros, only AWS::Include."),
             // These CloudFormation rule functions look up EC2 resources, so their value is unknown here.
             ("Fn::ValueOf" | "Fn::ValueOfAll" | "Fn::RefAll", _) => return Ok(unknown()),
             _ => {

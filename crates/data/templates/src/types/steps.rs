@@ -111,7 +111,7 @@ impl Part {
 }
 
 impl ResourceType {
-    pub(super) fn all_parts(&self) -> impl Iterator<Item = &Part> {
+    pub(super) fn all_parts(&self) -> impl DoubleEndedIterator<Item = &Part> {
         self.parts.iter().chain(&self.tags)
     }
 
@@ -157,7 +157,8 @@ impl ResourceType {
             applied: part.changed(applied, item, is_set),
             is_optional: part.is_optional,
         };
-        for part in self.all_parts() {
+        // Later parts build on earlier ones, as a replica on its table's stream.
+        for part in self.all_parts().rev() {
             let goes = |old: &&Value| match part.find(wanted, old) {
                 Some(new) => part.resets && !is_same(old, new),
                 None => is_final || !part.is_unset_late,

@@ -180,3 +180,23 @@ fn a_clusters_upgrade_takes_its_instances_group_along() {
         assert_eq!(input["DBInstanceParameterGroupName"], expected);
     }
 }
+
+#[test]
+fn a_tables_last_replica_goes_before_its_stream() {
+    let applied = json!({ "StreamSpecification": { "StreamEnabled": true }, "Replicas": [{ "RegionName": "far" }] });
+    let all = calls(of("DynamoDB::GlobalTable"), applied, &json!({}), true);
+    assert!(all[0]["UpdateTable"]["ReplicaUpdates"].is_array() && all.len() == 2);
+}
+
+#[test]
+fn a_rollback_takes_a_serverless_caches_first_user_group_away() {
+    let (own, applied) = (
+        of("ElastiCache::ServerlessCache"),
+        json!({ "UserGroupId": "new" }),
+    );
+    let target = own.rollback_target(&applied, &json!({}), &SettingValues::new());
+    assert_eq!(
+        calls(own, applied, &target.wanted, false)[0]["ModifyServerlessCache"]["RemoveUserGroup"],
+        true
+    );
+}

@@ -170,6 +170,7 @@ impl ResourceType {
             let (rule, value) = (self.rule(&name), &applied[&name]);
             let has_no_way_back = wanted[&name].is_null()
                 && rule.removed.is_null()
+                && !self.may_replace(self.property_of(&name))
                 && self.is_overwritten(&name)
                 && !self.modify.as_ref().is_some_and(|call| call.sends_all)
                 && !is_off(value);

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use quorate_sdk::{Actor, Route};
 use quorate_templates::REF;
-use quorate_templates::types::{LiveResource, ResourceType, RollbackTarget};
+use quorate_templates::types::{LiveResource, ResourceType, is_secret};
 use quorate_templates::value::{differing, merge, take};
 use quorate_wire::client::{text, texts};
 use serde_json::{Value, json};
@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::calls::{READY_WITHIN, says};
 use super::gate::Clearance;
 use super::job::Job;
+use super::refresh::OUTDATED;
 use crate::error::{Failure, Result, failed};
 use crate::model::{NOT_ROLLED_BACK, Resource, Status, Undo};
 use crate::references::resolve;
@@ -150,22 +151,38 @@ impl Job<'_> {
             self.read_secrets(own, resource).await?;
         }
         own.accept_without_call(&mut resource.applied, &stable);
-        let target = own.rollback_target(
-            &resource.applied,
-            &stable,
-            &undo.unwrap_or_default().settings,
+        let mut former = undo.unwrap_or_default().settings;
+        // An import takes a template's password on trust, so the former one may never have been in effect.
+        let is_untried =
+            |name: &&str| resource.is_imported && is_secret(name) && *name != "SecretString";
+        let untried = differing(&resource.applied, &stable).filter(is_untried);
+        let untried = Vec::from_iter(
+            untried
+                .filter(|name| resource.applied[name] != OUTDATED)
+                .map(str::to_owned),
         );
+        former.extend(
+            untried
+                .iter()
+                .map(|name| (name.clone(), resource.applied[name].clone())),
+        );
+        let target = own.rollback_target(&resource.applied, &stable, &former);
         resource.wanted = target.wanted.clone();
         self.take_steps(own, resource, false).await?;
         let found = self.put_into_effect(own, resource, false).await?;
         own.end_rollback(&mut resource.applied, &target, &stable);
         resource.wanted = stable;
-        let RollbackTarget { kept, .. } = target;
-        if !kept.is_empty() {
-            let names = Vec::from_iter(kept.keys().map(|name| own.property_of(name)));
+        let names = Vec::from_iter(
+            target
+                .kept
+                .keys()
+                .chain(&untried)
+                .map(|name| own.property_of(name)),
+        );
+        if !names.is_empty() {
             resource.reason = Some(format!("{NOT_ROLLED_BACK}: {}.", names.join(", ")));
         }
-        resource.kept.extend(kept);
+        resource.kept.extend(target.kept);
         Ok(Some(found))
     }
 

@@ -12,6 +12,9 @@ use crate::error::Result;
 use crate::model::Resource;
 use crate::references::{has_reference, resolve};
 
+/// The applied value of a password whose reference stands for another one by now.
+pub(super) const OUTDATED: &str = "outdated";
+
 impl Job<'_> {
     /// Resolves the references whose values the steps are planned with, and finds the secrets that have changed.
     pub(super) async fn read_references(
@@ -52,12 +55,14 @@ impl Job<'_> {
         {
             let salted = format!("{}{}", resource.id, resolve(&self.client, value).await?);
             let digest = hex::encode(Sha256::digest(salted));
-            let is_known = resource.references.digests.get(name) == Some(&digest);
-            if !is_known
-                && resource.applied[name] == *value
-                && own.takes_secret_again(name, &wanted)
-            {
-                set(&mut resource.applied, name, json!("outdated"));
+            // Earlier versions kept no digest.
+            let is_new = resource
+                .references
+                .digests
+                .get(name)
+                .is_some_and(|old| *old != digest);
+            if is_new && resource.applied[name] == *value && own.takes_secret_again(name, &wanted) {
+                set(&mut resource.applied, name, json!(OUTDATED));
             }
             digests.insert(name.clone(), digest);
         }
