@@ -26,7 +26,7 @@ REFUSALS = (
     "more than one GSI",
     "Cannot change time-to-live attribute name",
     "not supported on stack with disable-rollback",
-    "[Ii]nvalid storage size|[Aa]llocated storage",
+    "storage cannot be reduced",
 )
 POLICY_NAMES = ("DeletionPolicy", "UpdateReplacePolicy")
 

@@ -8,11 +8,11 @@ use super::tree::{Source, Tree};
 const ORDER: &[(&str, &str)] = &[
     ("aurora", "format decide mount controller agent recovery"),
     ("autoscaling", "dimension schedule model decide region resources signals scaler api"),
-    ("cloudformation", "model error region references sam definition run api"),
+    ("cloudformation", "model error region references reading drift sam definition run api"),
     ("cloudtrail", "model parameters event trail lookup service"),
     ("cloudwatch", "refusal history query region alarms api"),
     ("data-api", "refusal directory request placeholders records session mysql postgres sessions service"),
-    ("delivery", "filter model feed batch function kinesis logs notifications region api"),
+    ("delivery", "filter model backlog feed batch function kinesis logs notifications region api"),
     ("dynamodb", "model messages routing throttle ledger survey backups global controller host recovery api"),
     ("elasticache", "model offerings events decide simulated controller agent exposure recovery api"),
     ("fis", "world region offerings verdict alarms template experiment targets run api"),

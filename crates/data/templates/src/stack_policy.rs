@@ -27,7 +27,7 @@ const ACTIONS: [&str; 5] = [
 const OPERATORS: [&str; 2] = ["StringEquals", "StringLike"];
 const RESOURCE_PREFIX: &str = "LogicalResourceId/";
 
-/// What an update does to a resource that the stack already has.
+/// An update's action on a resource that the stack already has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs, reason = "these are AWS's names")]
 pub enum UpdateAction {

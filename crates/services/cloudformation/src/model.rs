@@ -47,7 +47,7 @@ pub(crate) enum Status {
 
 impl Status {
     /// The status that the API shows. An import is stored as a creation or an update, so that earlier versions can read it.
-    pub(crate) fn shown(self, is_import: bool) -> String {
+    pub(crate) fn reported(self, is_import: bool) -> String {
         use Status::*;
         String::from(match self {
             _ if !is_import => return self.to_string(),
@@ -158,8 +158,8 @@ impl Stack {
         self.arn.rsplit('/').next().unwrap_or_default()
     }
 
-    pub(crate) fn shown_status(&self) -> String {
-        self.status.shown(self.operation.is_import)
+    pub(crate) fn reported_status(&self) -> String {
+        self.status.reported(self.operation.is_import)
     }
 
     /// Whether the present update, or its rollback, has changed a resource.
@@ -275,7 +275,7 @@ pub(crate) struct Resource {
     pub(crate) sent: Option<Step>,
     #[serde(default)]
     pub(crate) references: ReferenceValues,
-    /// What the resource was like before the stack's unfinished update.
+    /// The resource's state before the stack's unfinished update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) undo: Option<Undo>,
     /// The settings that a rollback could not put back, with the values that they have kept.
@@ -287,7 +287,7 @@ pub(crate) struct Resource {
     pub(crate) has_system_tags: bool,
 }
 
-/// What a resource's dynamic references stood for when it was last deployed.
+/// The values of a resource's dynamic references when it was last deployed.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ReferenceValues {
     /// The resolved properties, except those with passwords.
@@ -296,7 +296,7 @@ pub(crate) struct ReferenceValues {
     pub(crate) digests: BTreeMap<String, String>,
 }
 
-/// What a resource's rollback needs beyond the former template.
+/// The state that a resource's rollback needs beyond the former template.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Undo {
     /// The live values of the settings that the update has changed.

@@ -3,6 +3,9 @@
 //! Invariants: a lane reads a shard only after its own end of the parent, and a position is stored only after its records were
 //! delivered. No lane waits for another.
 
+pub(crate) mod lane;
+pub(crate) mod pages;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::{Arc, Mutex, Weak};
@@ -18,10 +21,10 @@ use serde_json::{Value, json};
 use tokio::sync::{RwLock, RwLockReadGuard, watch};
 use tokio::time::sleep;
 
+use self::lane::Lane;
+use self::pages::{RecentPages, number_of};
 use crate::backlog::{Backlog, BatchLimits};
-use crate::lane::Lane;
 use crate::model::{Checkpoint, Position};
-use crate::pages::{RecentPages, number_of};
 
 pub(crate) const API: &str = "dynamodbstreams";
 pub(crate) const BUSY_POLL: Duration = Duration::from_millis(40);

@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 
 use crate::backlog::{BatchLimits, listed_bytes};
 use crate::batch::{Batch, created_s};
+use crate::feed::lane::Lane;
+use crate::feed::pages::number_of;
 use crate::feed::{Feed, Sink, backoff};
 use crate::filter::matches;
-use crate::lane::Lane;
 use crate::model::{Mapping, Position};
-use crate::pages::number_of;
 
 /// Lambda's limit on the payload of a synchronous invocation, less what surrounds the records.
 const RECORDS_BYTES_MAX: usize = (6 << 20) - r#"{"Records":[]}"#.len();

@@ -8,8 +8,8 @@ use quorate_metrics::{Recorder, Subject};
 use serde_json::{Value, json};
 
 use crate::backlog::BatchLimits;
+use crate::feed::lane::Lane;
 use crate::feed::{Sink, backoff, key_hash};
-use crate::lane::Lane;
 
 /// A table's enabled Kinesis streaming destination.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

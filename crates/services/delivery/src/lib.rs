@@ -10,11 +10,9 @@ mod feed;
 mod filter;
 mod function;
 mod kinesis;
-mod lane;
 mod logs;
 mod model;
 mod notifications;
-mod pages;
 mod region;
 
 pub use api::MappingService;

@@ -13,7 +13,7 @@ use crate::value::{fields, is_off, is_same, items, merge, set, text};
 
 const PENDING: &str = "PendingModifiedValues";
 
-/// What a service says about a resource.
+/// A service's answers about a resource.
 #[derive(Debug, Clone, Default)]
 pub struct LiveResource {
     /// The resource's description.

@@ -58,7 +58,7 @@ pub(super) enum Equality {
     Version,
 }
 
-/// What is known about one setting, beyond the API's parameter of its name.
+/// The facts about one setting, beyond the API's parameter of its name.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Rule {

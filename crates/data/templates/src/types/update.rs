@@ -152,7 +152,7 @@ impl ResourceType {
         former.iter().find(is_abandoned).map(|(name, _)| name)
     }
 
-    /// What a rollback aims at: the `stable` template's settings, with the live values that the update found.
+    /// A rollback's target: the `stable` template's settings, with the live values that the update found.
     #[must_use]
     pub fn rollback_target(
         &self,

@@ -33,7 +33,7 @@ fn summary(stack: &Stack, drift: &Value) -> Value {
     json!({
         "StackId": stack.arn,
         "StackName": stack.name,
-        "StackStatus": stack.shown_status(),
+        "StackStatus": stack.reported_status(),
         "StackStatusReason": stack.reason,
         "CreationTime": stack.created_at.to_iso8601(),
         "LastUpdatedTime": stack.updated_at.map(UnixMillis::to_iso8601),
@@ -52,7 +52,7 @@ fn event_view(stack: &Stack, event: &Event, time: &str) -> Value {
         "LogicalResourceId": event.logical_id,
         "PhysicalResourceId": event.physical_id,
         "ResourceType": event.kind,
-        "ResourceStatus": event.status.shown(event.is_import),
+        "ResourceStatus": event.status.reported(event.is_import),
         "ResourceStatusReason": event.reason,
         "ClientRequestToken": event.token,
         time: event.at.to_iso8601(),
@@ -106,7 +106,7 @@ impl Request<'_> {
     pub(super) fn list_stacks(&self) -> Reply {
         let statuses = self.input.stack_status_filter.items();
         let stacks = self.region.view().select(|stack: &Stack| {
-            statuses.is_empty() || statuses.contains(&stack.shown_status())
+            statuses.is_empty() || statuses.contains(&stack.reported_status())
         })?;
         let summaries = stacks.iter().map(|it| {
             Ok((

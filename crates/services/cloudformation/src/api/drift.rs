@@ -18,7 +18,7 @@ fn detection_id(record_id: &str) -> &str {
 }
 
 fn difference_view(difference: &Difference) -> Value {
-    let shown = |value: &Value| {
+    let as_text = |value: &Value| {
         if value.is_null() {
             String::from("null")
         } else {
@@ -32,8 +32,8 @@ fn difference_view(difference: &Difference) -> Value {
     };
     json!({
         "PropertyPath": difference.path,
-        "ExpectedValue": shown(&difference.expected),
-        "ActualValue": shown(&difference.actual),
+        "ExpectedValue": as_text(&difference.expected),
+        "ActualValue": as_text(&difference.actual),
         "DifferenceType": kind,
     })
 }

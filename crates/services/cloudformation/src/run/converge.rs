@@ -251,7 +251,7 @@ impl Job<'_> {
             return Ok(self.report(resource, complete, remark).await?);
         };
         let reason = error.reason()?;
-        let (status, shown) = match provider {
+        let (status, remark) = match provider {
             _ if is_new && self.may_skip_creation(provider, resource, &reason) => {
                 self.skip(provider, declared, resource).await?;
                 (CreateSkipped, reason)
@@ -265,6 +265,6 @@ impl Job<'_> {
                 return Err(failed(reason));
             }
         };
-        Ok(self.report(resource, status, Some(shown)).await?)
+        Ok(self.report(resource, status, Some(remark)).await?)
     }
 }

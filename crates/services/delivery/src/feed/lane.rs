@@ -41,8 +41,8 @@ impl Lane<'_> {
                 None => progress.failures.remove(&self.key()),
             };
             let first = progress.failures.values().next().cloned();
-            let shown = &mut progress.checkpoint.failure;
-            std::mem::replace(shown, first) != *shown
+            let reported = &mut progress.checkpoint.failure;
+            std::mem::replace(reported, first) != *reported
         });
     }
 
