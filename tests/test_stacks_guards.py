@@ -9,7 +9,7 @@ from harness.aws import client, error_of
 from harness.database import Database
 from harness.dynamodb import definitions, dynamodb, index, items_of, make_table, put, wait_active
 from harness.poll import until
-from harness.stacks import Stack, body, database, failing, resource, table
+from harness.stacks import Stack, body, database, failing, get, resource, table
 
 pytestmark = pytest.mark.rotates("details of stacks, beyond the main path")
 
@@ -184,3 +184,41 @@ def test_system_tags_name_the_stack_and_need_no_permission(region, rds):
     fifty = [{"Key": f"k{number}", "Value": "v"} for number in range(50)]
     api.tag_resource(ResourceArn=of_table, Tags=fifty)
     rds.api.add_tags_to_resource(ResourceName=of_group, Tags=fifty)
+
+
+def test_a_rollback_takes_back_a_keys_grant_and_leaves_a_secret_readable(region):
+    kms, secrets, stack = client(region, "kms"), client(region, "secretsmanager"), Stack(region, "keyed")
+    stack.deploy({"K": resource("KMS::Key"), "S": resource("SecretsManager::Secret", SecretString="kept")})
+    names = stack.resources()
+    everyone = {"Effect": "Allow", "Principal": "*", "Action": "kms:*", "Resource": "*"}
+    changed = {
+        "K": resource("KMS::Key", KeyPolicy={"Version": "2012-10-17", "Statement": [everyone]}),
+        "New": resource("KMS::Key"),
+        "S": resource("SecretsManager::Secret", SecretString="kept", KmsKeyId=get("New")),
+    }
+    stack.deploy(changed | {"Bad": failing(*changed)}, "UPDATE_ROLLBACK_COMPLETE")
+    assert secrets.get_secret_value(SecretId=names["S"])["SecretString"] == "kept"
+    (statement,) = json.loads(kms.get_key_policy(KeyId=names["K"])["Policy"])["Statement"]
+    assert statement["Principal"]["AWS"].endswith(":root")
+
+
+def test_an_update_deletes_no_key_that_is_still_in_use(region):
+    api, stack = dynamodb(region), Stack(region, "encrypting")
+    stack.deploy({"K": resource("KMS::Key"), "T": table()})
+    names = stack.resources()
+    api.update_table(
+        TableName=names["T"], SSESpecification={"Enabled": True, "SSEType": "KMS", "KMSMasterKeyId": names["K"]}
+    )
+    wait_active(api, names["T"])
+    stack.begin({"T": table()})
+    assert "still encrypts T" in stack.settled()["StackStatusReason"]
+    assert client(region, "kms").describe_key(KeyId=names["K"])["KeyMetadata"]["Enabled"]
+
+
+def test_a_policy_of_retention_holds_although_its_update_has_failed(region):
+    stack = Stack(region, "unreached")
+    stack.deploy({"T": table(TableName="unreached")})
+    template = {"Bad": failing(), "T": table(TableName="unreached") | RETAINED | {"DependsOn": "Bad"}}
+    stack.deploy(template, "UPDATE_FAILED", DisableRollback=True)
+    stack.delete()
+    assert "unreached" in dynamodb(region).list_tables()["TableNames"]

@@ -31,11 +31,19 @@ impl Step {
         }
     }
 
-    /// Names the nodes or shards that a cache loses when it shrinks, which a template cannot: those with the highest ids.
-    pub fn name_leaving_nodes(&mut self, description: &Value) {
-        let Some(Request { input, .. }) = &mut self.request else {
+    /// Adds what no template can say: a key's default policy, and the nodes or shards that a shrinking cache loses.
+    pub fn complete_from(&mut self, description: &Value) {
+        let Some(Request {
+            input, operation, ..
+        }) = &mut self.request
+        else {
             return;
         };
+        if operation == "PutKeyPolicy" && input["Policy"].is_null() {
+            let root = format!("arn:aws:iam::{}:root", text(&description["AWSAccountId"]));
+            let statement = json!({ "Effect": "Allow", "Principal": { "AWS": root }, "Action": "kms:*", "Resource": "*" });
+            input["Policy"] = json!({ "Version": "2012-10-17", "Statement": [statement] });
+        }
         for (count, path, parameter) in [
             (
                 "NumCacheNodes",

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::live::LiveResource;
 use super::table::ResourceType;
 use super::tables;
-use crate::error::Result;
+use crate::error::{Result, bail};
 use crate::value::{differing, fields, is_off, is_same, is_true, items, set, text};
 
 /// Settings' values by name. Null stands for a value that was absent or not known.
@@ -46,6 +46,16 @@ impl ResourceType {
     pub fn check_update(&self, applied: &Value, wanted: &Value) -> Result<()> {
         if self.api == "dynamodb" {
             tables::check_update(applied, wanted)?;
+        }
+        let key = "MasterUserSecretKmsKeyId";
+        let is_managed = [applied, wanted]
+            .iter()
+            .all(|it| is_true(&it["ManageMasterUserPassword"]));
+        if is_managed
+            && !wanted[key].is_null()
+            && !self.rule("KmsKeyId").is_equal(&applied[key], &wanted[key])
+        {
+            bail!("The KMS key of a master user secret cannot be changed while RDS manages it.");
         }
         Ok(())
     }

@@ -57,7 +57,7 @@ impl Job<'_> {
             let Some(mut step) = next(resource)? else {
                 return Ok(());
             };
-            step.name_leaving_nodes(&found);
+            step.complete_from(&found);
             self.take_step(own, resource, step).await?;
         }
         Err(failed(format!(
@@ -255,7 +255,7 @@ impl Job<'_> {
     }
 }
 
-fn unready_state(own: &ResourceType, found: &Value) -> Option<String> {
+pub(super) fn unready_state(own: &ResourceType, found: &Value) -> Option<String> {
     let unready = |(path, ready): (&String, &Vec<String>)| {
         texts(found, path)
             .into_iter()

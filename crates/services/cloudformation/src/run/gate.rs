@@ -208,10 +208,33 @@ impl Job<'_> {
                 successor.identity.name
             )));
         }
+        if resource.deployed.kind == "AWS::KMS::Key" {
+            self.require_unused(resource, kept).await?;
+        }
         Ok(Some(Clearance {
             takes_snapshot,
             _sealed: (),
         }))
+    }
+
+    /// Refuses to delete a key that still encrypts a resource of the stack, whatever the template says.
+    async fn require_unused(&self, key: &Resource, kept: &[Resource]) -> Result<()> {
+        for user in kept.iter().filter(|it| !it.applied.is_null()) {
+            if let Some(own) = ResourceType::named(&user.deployed.kind).filter(|own| own.holds_data)
+                && let Some((id, found)) = key
+                    .identity
+                    .id
+                    .as_ref()
+                    .zip(self.describe(own, user).await?)
+                && found.to_string().contains(id)
+            {
+                return Err(failed(format!(
+                    "It stays, because it still encrypts {}.",
+                    user.logical_id
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// A resource's `DeletionPolicy`. Earlier versions recorded `Delete` for a replica without one, which may be promoted by now.
@@ -219,7 +242,14 @@ impl Job<'_> {
         let deployed = &resource.deployed;
         let definition = self.region.definition(&resource.definition)?;
         let declared = &definition.record.document["Resources"][&resource.logical_id];
+        // An update that failed without a rollback may not have reached the resource with its new policy.
+        let latest = self.region.definition(&self.stack().definition)?;
+        let latest = &latest.record.document["Resources"][&resource.logical_id]["DeletionPolicy"];
         Ok(match ResourceType::named(&deployed.kind) {
+            _ if latest == "Retain" => RemovalPolicy::Retain,
+            _ if latest == "Snapshot" && deployed.on_delete == RemovalPolicy::Delete => {
+                RemovalPolicy::Snapshot
+            }
             Some(own) if declared.is_object() && declared["DeletionPolicy"].is_null() => {
                 own.default_policy(&deployed.properties)
             }

@@ -9,7 +9,7 @@ use quorate_templates::value::{differing, merge, take};
 use quorate_wire::client::{text, texts};
 use serde_json::{Value, json};
 
-use super::calls::{READY_WITHIN, says};
+use super::calls::{READY_WITHIN, says, unready_state};
 use super::gate::Clearance;
 use super::job::Job;
 use super::refresh::OUTDATED;
@@ -168,8 +168,20 @@ impl Job<'_> {
         );
         let target = own.rollback_target(&resource.applied, &stable, &former);
         resource.wanted = target.wanted.clone();
+        let has_steps = own
+            .next_step(
+                &resource.identity,
+                &resource.applied,
+                &resource.wanted,
+                false,
+            )?
+            .is_some();
         self.take_steps(own, resource, false).await?;
-        let found = self.put_into_effect(own, resource, false).await?;
+        let mut found = self.wait_until_settled(own, resource).await?;
+        // A resource that has failed for another reason, such as a disabled key, does not hold up the rollback.
+        if has_steps || unready_state(own, &found).is_none() {
+            found = self.put_into_effect(own, resource, false).await?;
+        }
         own.end_rollback(&mut resource.applied, &target, &stable);
         resource.wanted = stable;
         let names = Vec::from_iter(
