@@ -200,3 +200,14 @@ fn a_rollback_takes_a_serverless_caches_first_user_group_away() {
         true
     );
 }
+
+#[test]
+fn a_change_that_took_effect_at_once_is_undone_at_once() {
+    let (own, applied) = (of("RDS::DBInstance"), json!({ "DBInstanceClass": "large" }));
+    let stable = json!({ "DBInstanceClass": "small", "ApplyImmediately": false });
+    let target = own.rollback_target(&applied, &stable, &SettingValues::new());
+    assert_eq!(
+        calls(own, applied, &target.wanted, false)[0]["ModifyDBInstance"]["ApplyImmediately"],
+        true
+    );
+}

@@ -118,10 +118,11 @@ impl ResourceType {
         let pending = fields(live.pending()).map(|(name, _)| name.as_str());
         let names =
             BTreeSet::from_iter(differing(applied, wanted).chain(pending).map(str::to_owned));
+        let planned = live.clone().with_pending_changes();
         let live = if applies_immediately(wanted) {
-            live
+            &live
         } else {
-            live.with_pending_changes()
+            &planned
         };
         let mut former = SettingValues::new();
         for name in names.into_iter().filter(|name| self.is_overwritten(name)) {
@@ -130,16 +131,18 @@ impl ResourceType {
                 former.insert(name, current_version(&live.description));
                 continue;
             }
-            let value = match self.live_value(&name, new, &live) {
+            let value = match self.live_value(&name, new, live) {
                 _ if new.is_null() => Value::Null,
-                _ if self.has(&name, new, &live) == Some(true) => new.clone(),
-                _ if !old.is_null() && self.has(&name, &old, &live) == Some(true) => old,
+                _ if self.has(&name, new, live) == Some(true) => new.clone(),
+                _ if !old.is_null() && self.has(&name, &old, live) == Some(true) => old.clone(),
                 actual => actual.unwrap_or_default(),
             };
             if !value.is_null() {
                 set(applied, &name, value.clone());
             }
-            former.insert(name, value);
+            // A rollback does not take back what an earlier template has left pending.
+            let is_planned = !old.is_null() && self.has(&name, &old, &planned) == Some(true);
+            former.insert(name, if is_planned { old } else { value });
         }
         former
     }
@@ -174,6 +177,12 @@ impl ResourceType {
         for (name, value) in former.iter().filter(|(_, value)| !value.is_null()) {
             set(&mut wanted, name, value.clone());
         }
+        // What has taken effect at once is undone at once.
+        set(
+            &mut wanted,
+            "ApplyImmediately",
+            applied["ApplyImmediately"].clone(),
+        );
         let is_upgraded = self.family(applied) != self.family(&wanted);
         let mut kept = SettingValues::new();
         for name in Vec::from_iter(differing(applied, &wanted).map(str::to_owned)) {
