@@ -61,6 +61,7 @@ def test_an_import_that_cannot_be_right_is_refused(region):
     owner, stack = Stack(region, "owner"), Stack(region, "taker")
     owner.deploy({"T": table(TableName="owned")})
     stack.deploy({"Own": table()})
+    assert "StackPolicyBody" not in stack.api.get_stack_policy(StackName=stack.name)
     make_table(dynamodb(region), "free")
     for more, name, words in [
         ({"T": table()}, "free", "must have DeletionPolicy"),

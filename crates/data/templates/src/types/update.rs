@@ -177,7 +177,7 @@ impl ResourceType {
         for (name, value) in former.iter().filter(|(_, value)| !value.is_null()) {
             set(&mut wanted, name, value.clone());
         }
-        // What has taken effect at once is undone at once.
+        // A change that took effect at once is undone at once.
         set(
             &mut wanted,
             "ApplyImmediately",

@@ -76,6 +76,8 @@ impl Request<'_> {
     }
 
     pub(super) fn get_policy(&self) -> Reply {
-        Ok(json!({ "StackPolicyBody": self.stack()?.record.policy }))
+        let stack = self.stack()?.record;
+        // The id keeps the result's element, which the SDKs need also if there is no policy.
+        Ok(json!({ "StackId": stack.arn, "StackPolicyBody": stack.policy }))
     }
 }
