@@ -65,6 +65,7 @@ MISSING = {
         *_each("kms:{} with kms:GrantIsForAWSResource", "ListGrants RevokeGrant"),
     ],
     "The key describes a parameter that the operation lacks.": [
+        "cloudformation:CreateChangeSet with cloudformation:StackPolicyUrl",
         *_each("dynamodb:{} with dynamodb:ReturnValues", "Query Scan"),
         *_each("elasticache:{} with elasticache:*", _SETTING_NOTHING),
         *_each("elasticache:{} with elasticache:*", "*ReplicaCount *ShardConfiguration *UserGroup"),
