@@ -45,6 +45,8 @@ WORDS = {
     "quorate": ("first_steps", "mode_for_tests", "region"),
     "secrets": ("access_steps", "small_services"),
     "rds": ("delayed", "instances", "members", "multi_az", "parameters", "point_in_time", "read_replicas", "snapshots"),
+    "rds-agent": ("delayed", "instances", "multi_az", "point_in_time", "read_replicas", "snapshots"),
+    "rds-api": ("instances", "members", "parameters", "read_replicas", "snapshots"),
     "recovery": ("disaster",),
     "scripts": ("test_checks", "test_install", "test_release.py"),
     "sdk": ("event_sources", "stacks"),

@@ -57,7 +57,7 @@ const SERVICES: &[(&str, &[&str])] = &[
         "Performance Insights",
         &["crates/services/insights/src/api/model.rs"],
     ),
-    ("RDS", &["crates/services/rds/src/api/dispatch.rs"]),
+    ("RDS", &["crates/services/rds-api/src/dispatch.rs"]),
     ("RDS Data API", &["crates/services/data-api/src/service.rs"]),
     (
         "Resource Groups Tagging API",
@@ -163,7 +163,7 @@ mod tests {
     #[test]
     fn a_page_that_is_not_up_to_date_is_an_error() {
         let code = (
-            "crates/services/rds/src/api/dispatch.rs",
+            "crates/services/rds-api/src/dispatch.rs",
             "\"CreateA\" => a,\n",
         );
         let right = page(&Tree::of(&[code]));

@@ -37,15 +37,21 @@ pub(crate) fn add_services(
         config,
     );
     let directory = gate.directory.clone();
-    services.push(Arc::new(IamService {
-        directory: directory.clone(),
-        is_preferred: config.own_iam,
-        is_for_tests,
-    }));
-    services.push(Arc::new(StsService {
-        directory,
-        is_for_tests,
-    }));
-    services.push(gate.trail.clone());
+    services.push(
+        IamService {
+            directory: directory.clone(),
+            is_preferred: config.own_iam,
+            is_for_tests,
+        }
+        .into_service(),
+    );
+    services.push(
+        StsService {
+            directory,
+            is_for_tests,
+        }
+        .into_service(),
+    );
+    services.push(gate.trail.clone().into_service());
     gate
 }

@@ -40,7 +40,7 @@ pub(crate) struct AgentParts<'a> {
 
 /// A node's RDS, Aurora and cache agents, with the thread pools that they run on.
 pub(crate) struct Agents {
-    rds: Arc<quorate_rds::agent::AgentHost>,
+    rds: Arc<quorate_rds_agent::AgentHost>,
     aurora: Arc<quorate_aurora::agent::AuroraHost>,
     caches: Arc<quorate_elasticache::agent::AgentHost>,
     insights: quorate_insights::InsightsRegion,
@@ -51,7 +51,7 @@ pub(crate) struct Agents {
 
 impl Agents {
     pub(crate) fn new(
-        rds: Arc<quorate_rds::agent::AgentHost>,
+        rds: Arc<quorate_rds_agent::AgentHost>,
         aurora: Arc<quorate_aurora::agent::AuroraHost>,
         caches: Arc<quorate_elasticache::agent::AgentHost>,
         parts: &AgentParts<'_>,
@@ -79,7 +79,7 @@ impl Agents {
         )));
         tasks.spawn(
             self.threads
-                .run(quorate_rds::agent::report_metrics(self.rds.clone())),
+                .run(quorate_rds_agent::report_metrics(self.rds.clone())),
         );
         tasks.spawn(follow_engines(
             engines,
@@ -105,7 +105,7 @@ impl Agents {
     ) -> anyhow::Result<()> {
         self.caches.set_disk_timeline(stamper.timeline());
         let stamps = stamper.run(|| needs_stamps(self.rds.catalog.view(), &self.rds.config.node));
-        let instances = quorate_rds::agent::run_agent(self.rds.clone(), stop.clone());
+        let instances = quorate_rds_agent::run_agent(self.rds.clone(), stop.clone());
         let members = quorate_aurora::agent::run_agent(self.aurora.clone(), stop.clone());
         let caches = quorate_elasticache::agent::run_agent(self.caches.clone(), stop.clone());
         let agents = async {
@@ -142,12 +142,12 @@ fn enable_limits(folder: &Path) {
 /// Builds the RDS agent. The engines that it discovers also serve clusters.
 pub(crate) fn rds_agent(
     parts: &AgentParts<'_>,
-) -> anyhow::Result<Arc<quorate_rds::agent::AgentHost>> {
+) -> anyhow::Result<Arc<quorate_rds_agent::AgentHost>> {
     let config = parts.config;
     let own = parts.own;
     let engines = parts.engines;
     enable_limits(parts.folder);
-    let agent = quorate_rds::agent::AgentConfig {
+    let agent = quorate_rds_agent::AgentConfig {
         node: own.info.id.clone(),
         owner: own.owner(config),
         engine_ip: own.info.address.ip(),
@@ -158,13 +158,13 @@ pub(crate) fn rds_agent(
         storage_gib_bytes: config.storage_gib_bytes,
         scrub_every: Duration::from_millis(config.scrub_every_ms) * SCRUB_PERIODS_OF_ENGINES,
     };
-    let logins = quorate_rds::agent::Logins::open(
+    let logins = quorate_rds_agent::Logins::open(
         &engines.account,
         config.endpoint_address,
         config.further_names(),
         login_check(parts),
     )?;
-    let host = quorate_rds::agent::AgentHost::new(
+    let host = quorate_rds_agent::AgentHost::new(
         agent,
         parts.catalog.clone(),
         parts.lease.clone(),
@@ -184,7 +184,7 @@ pub(crate) fn rds_agent(
 pub(crate) fn aurora_agent(
     folder: &Path,
     config: &Config,
-    rds: &Arc<quorate_rds::agent::AgentHost>,
+    rds: &Arc<quorate_rds_agent::AgentHost>,
     segments: &Arc<SegmentHost>,
     own: &NodeContext,
     archive: Option<Archive>,

@@ -11,8 +11,8 @@ use tokio::net::TcpStream;
 use quorate_base::RegionName;
 use quorate_control::{Boxed, Catalog, NodeRecord};
 use quorate_gateway::relay::CancelHandler;
-use quorate_rds::agent::{CANCEL_METHOD, CancelQuestion};
 use quorate_rds::clusters::multi_az::primary_behind;
+use quorate_rds_agent::{CANCEL_METHOD, CancelQuestion};
 use quorate_region::transport::Caller;
 
 /// The timeout for a node's reply to a forwarded query cancel request. Database clients give up sooner.

@@ -15,8 +15,8 @@ use quorate_engines::{
 use quorate_installation::config::Config;
 use quorate_mysql::{Flavour, MysqlInstall, find_mysql};
 use quorate_postgres::{PostgresInstall, find_postgres};
-use quorate_rds::agent as rds;
 use quorate_rds::offerings::{Program, version_key};
+use quorate_rds_agent as rds;
 
 use crate::confinement::engine_account;
 

@@ -16,7 +16,7 @@ use quorate_data_api::DataService;
 use quorate_dynamodb::api::{DynamoDbRegion, DynamoDbService, PartitionFigures};
 use quorate_dynamodb::routing::{PartitionCalls, Routes};
 use quorate_dynamodb::throttle::Limits;
-use quorate_elasticache::api::{ElastiCacheRegion, ElastiCacheService};
+use quorate_elasticache::api::{ElastiCacheRegion, elasticache_service};
 use quorate_gateway::forward::Forwarder;
 use quorate_gateway::front_door::{Backends, FrontDoor, FrontDoorConfig, ListenerTls, Switch};
 use quorate_gateway::names::{self, NamesConfig};
@@ -27,8 +27,8 @@ use quorate_installation::network::EXPOSING_SERVICES;
 use quorate_installation::reach::GatewayRegion;
 use quorate_installation::receivers::Receivers;
 use quorate_kms::KmsService;
-use quorate_rds::api::{RdsRegion, RdsService};
 use quorate_rds::secrets::MasterPasswords;
+use quorate_rds_api::{RdsRegion, rds_service};
 use quorate_secrets::SecretsService;
 use quorate_views::metrics::Metrics;
 use quorate_wire::service::Service;
@@ -335,7 +335,7 @@ impl Gateway {
         let kms = KmsService::new(catalogs.clone(), forwarder.serves("kms"));
         let is_forwarded = forwarder.serves("secretsmanager");
         let secrets = SecretsService::new(catalogs, &MasterPasswords, is_forwarded);
-        let secrets = Arc::new(secrets);
+        let secrets = secrets.into_service();
         let directory = LiveDirectory {
             regions: regions.to_vec(),
             endpoint_address: config.endpoint_address,
@@ -348,10 +348,10 @@ impl Gateway {
         let mut services: Vec<Arc<dyn Service>> = vec![
             secrets,
             Arc::new(DataService::start(Box::new(directory.clone()))),
-            Arc::new(RdsService::new(rds)),
-            Arc::new(ElastiCacheService::new(caches)),
+            rds_service(rds),
+            elasticache_service(caches),
             Arc::new(dynamodb),
-            Arc::new(kms),
+            kms.into_service(),
         ];
         services.push(crate::fis::fis_service(regions, &services));
         monitoring::add_services(&mut services, &histories, config, &forwarder)?;

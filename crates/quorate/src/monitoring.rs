@@ -93,8 +93,8 @@ pub(crate) fn add_services(
             .map(|(region, _)| insights_of(region))
             .collect(),
     );
-    services.push(Arc::new(SessionsService(insights.clone())));
-    services.push(Arc::new(insights));
+    services.push(SessionsService(insights.clone()).into_service());
+    services.push(insights.into_service());
     let watched = regions.iter().map(|(region, history)| WatchRegion {
         name: region.name().clone(),
         account: config.account_id.clone(),
@@ -103,9 +103,7 @@ pub(crate) fn add_services(
         notifier: notifier.clone(),
         rules: Some(Arc::new(insights_of(region))),
     });
-    services.push(Arc::new(CloudWatchService::start(
-        watched.map(Arc::new).collect(),
-    )));
+    services.push(CloudWatchService::start(watched.map(Arc::new).collect()).into_service());
     let scaled = regions.iter().map(|(region, history)| ScalingRegion {
         name: region.name().clone(),
         account: config.account_id.clone(),
@@ -121,7 +119,7 @@ pub(crate) fn add_services(
     {
         *service = Arc::new(WithReplicaScaling::new(service.clone(), &scaling));
     }
-    services.push(Arc::new(scaling));
+    services.push(scaling.into_service());
     Ok(())
 }
 

@@ -109,9 +109,9 @@ impl Publisher for Events {
         let message = |event: &Event| {
             Ok(Message {
                 subject: Some(String::from("RDS Notification Message")),
-                body: event.notification(view)?.to_string(),
+                body: quorate_rds_api::sns_message(event, view)?.to_string(),
                 attributes: vec![
-                    ("EventID", event.aws_id()),
+                    ("EventID", quorate_rds_api::aws_event_id(event)),
                     ("Resource", event.source_arn.clone()),
                 ],
             })
@@ -121,7 +121,7 @@ impl Publisher for Events {
             |it: &Stored<Event>| {
                 it.revision > after
                     && it.record.at >= since
-                    && subscription.record.covers(&it.record)
+                    && quorate_rds_api::subscription_covers(&subscription.record, &it.record)
             },
             message,
         )?;

@@ -208,8 +208,8 @@ pub(crate) fn add_services(
         destinations,
     });
     let clients = Vec::from_iter(regions.iter().map(|(region, _)| client(region)));
-    services.push(Arc::new(MappingService::start(feeds)));
-    services.push(Arc::new(TaggingService(clients.clone())));
+    services.push(MappingService::start(feeds).into_service());
+    services.push(TaggingService(clients.clone()).into_service());
     services.push(Arc::new(CloudFormationService::start(stacks)));
     router
         .services

@@ -13,7 +13,7 @@ use quorate_wire::access::Depth;
 use quorate_wire::access::Lookup;
 use quorate_wire::access::{Need, Needs, Owners, unavailable};
 use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::{Call, Service};
+use quorate_wire::service::Call;
 
 /// The RPC that asks a resource's region to complete a required permission (a [`Need`]) with the resource's tags, policy and key.
 const COMPLETE: &str = "access.complete";
@@ -40,7 +40,7 @@ fn complete_here(view: &View, mut need: Need) -> Result<Vec<Need>, CatalogError>
         "dynamodb" => quorate_dynamodb::api::complete(view, &arn, need, lookup),
         "elasticache" => Ok(vec![quorate_elasticache::api::complete(view, &arn, need)?]),
         "kms" if need.action.starts_with("kms:") => quorate_kms::complete(view, need),
-        "rds" => quorate_rds::api::complete(view, &arn, need, lookup),
+        "rds" => quorate_rds_api::complete(view, &arn, need, lookup),
         _ => Ok(vec![need.with_unknown_keys()]),
     }
 }
@@ -138,7 +138,8 @@ async fn secret_needs(
     region: &RegionName,
     secret: &Arn,
 ) -> Result<Vec<Need>, FrontDoorError> {
-    let service = SecretsService::new([(region.clone(), catalog.clone())], &MasterPasswords, false);
+    let service = SecretsService::new([(region.clone(), catalog.clone())], &MasterPasswords, false)
+        .into_service();
     let blank = Call {
         region: region.clone(),
         account: secret.account.clone(),

@@ -8,9 +8,9 @@ use quorate_control::{CatalogError, Lease, Txn, View, next_tick};
 use quorate_disposal::{Owner, RetiredCopies, RetiredCopy};
 use quorate_elasticache::events::add_event;
 use quorate_elasticache::model::Cache;
-use quorate_rds::agent::{disk_of, has_failed};
 use quorate_rds::events::{ResourceOwner, instance_event};
 use quorate_rds::model::{EventCategory, Instance};
+use quorate_rds_agent::{disk_of, has_failed};
 use quorate_views::metrics::report_retired;
 
 use crate::copies::{RegionNodes, evidence_for};

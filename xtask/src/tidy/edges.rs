@@ -29,6 +29,10 @@ const FORBIDDEN: &[(&str, &[&str])] = &[
     ("quorate-cloudformation", DATABASES),
     ("quorate-delivery", DATABASES),
     ("quorate-rds", DATABASES),
+    // The API writes intent to the catalog, and the agent reads it there.
+    ("quorate-rds-api", &["quorate-rds-agent", "quorate-aurora"]),
+    ("quorate-rds-agent", &["quorate-rds-api", "quorate-aurora"]),
+    ("quorate-aurora", &["quorate-rds-api"]),
     ("quorate-dynamodb", DATABASES),
     ("quorate-elasticache", DATABASES),
     ("quorate-engines", &["quorate-postgres", "quorate-mysql"]),
@@ -38,6 +42,8 @@ const FORBIDDEN: &[(&str, &[&str])] = &[
 ];
 const DATABASES: &[&str] = &[
     "quorate-rds",
+    "quorate-rds-agent",
+    "quorate-rds-api",
     "quorate-aurora",
     "quorate-dynamodb",
     "quorate-elasticache",

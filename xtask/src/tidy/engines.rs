@@ -16,8 +16,8 @@ const NAMES: [&str; 5] = [
 const IMPLEMENTATIONS: [&str; 4] = [
     "crates/data/mysql/",
     "crates/services/aurora/src/agent/engine/mysql.rs",
-    "crates/services/rds/src/agent/mysql/",
-    "crates/services/rds/src/agent/postgres/",
+    "crates/services/rds-agent/src/mysql/",
+    "crates/services/rds-agent/src/postgres/",
 ];
 
 /// Further source files that may branch on the database engine: they find installations, choose an implementation, or map engines
@@ -26,8 +26,8 @@ const CHOOSERS: [&str; 8] = [
     "crates/edge/views/src/doctor/engines.rs",
     "crates/quorate/src/engines.rs",
     "crates/services/aurora/src/agent/engine/server.rs",
-    "crates/services/rds/src/agent/engine.rs",
-    "crates/services/rds/src/agent/installs.rs",
+    "crates/services/rds-agent/src/engine.rs",
+    "crates/services/rds-agent/src/installs.rs",
     "crates/services/rds/src/offerings/engine.rs",
     "crates/services/rds/src/offerings/notices.rs",
     "crates/services/rds/src/offerings/programs.rs",
@@ -71,13 +71,13 @@ const ADAPTERS: &[&str] = &[
     // These paths name the engines' log files.
     "data/engines/",
     "data/postgres/",
-    "services/rds/src/agent/logs.rs",
+    "services/rds/src/logs/reader.rs",
     "services/rds/src/monitored.rs",
     // These paths may branch on the engine because AWS's API has other names or rules for each.
-    "services/rds/src/api/clusters/restore/from_instance.rs",
-    "services/rds/src/api/engines/",
-    "services/rds/src/api/proxy/proxies.rs",
-    "services/rds/src/api/recorded.rs",
+    "services/rds-api/src/clusters/restore/from_instance.rs",
+    "services/rds-api/src/engines/",
+    "services/rds-api/src/proxy/proxies.rs",
+    "services/rds-api/src/recorded.rs",
     "services/rds/src/offerings/versions.rs",
 ];
 
@@ -117,7 +117,7 @@ mod tests {
     fn only_an_implementation_or_a_chooser_names_an_engine() {
         let asks = "if program == Program::Mysql {}";
         let tree = Tree::of(&[
-            ("crates/services/rds/src/agent/steps.rs", asks),
+            ("crates/services/rds-agent/src/steps.rs", asks),
             (CHOOSERS[3], asks),
             ("crates/data/mysql/src/a.rs", asks),
         ]);
@@ -133,7 +133,7 @@ mod tests {
             (adapter, "Dialect::Mysql", 0),
             (adapter, "Program::Mysql", 1),
             (
-                "crates/services/rds/src/agent/steps.rs",
+                "crates/services/rds-agent/src/steps.rs",
                 "Dialect::Mysql",
                 1,
             ),

@@ -20,7 +20,7 @@ const ORDER: &[(&str, &str)] = &[
     ("kms", "access key names lock needs ciphertext controller api"),
     ("proxies", "site accounts routes host health metrics running region"),
     ("insights", "statement load query store region contributors copy sessions sampler findings api"),
-    ("rds", "offerings model events logs packs effective withheld parameters decide clusters monitored proxies blue_green global secrets regions controller agent exposure recovery older_copies api"),
+    ("rds", "offerings model events logs packs effective withheld parameters decide clusters monitored proxies blue_green global secrets regions controller exposure recovery older_copies request_fields fixture test_region"),
     ("secrets", "schedule managed databases api controller"),
 ];
 
@@ -79,12 +79,12 @@ mod tests {
                 "use crate::clusters::model::Cluster;",
             ),
             (
-                "crates/services/rds/src/api/b.rs",
+                "crates/services/rds/src/controller/b.rs",
                 "use crate::model::Instance;",
             ),
             (
                 "crates/services/rds/src/decide/tests.rs",
-                "use crate::api::World;",
+                "use crate::controller::World;",
             ),
             ("crates/services/rds/src/novel.rs", ""),
         ]);

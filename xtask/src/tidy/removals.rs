@@ -60,8 +60,8 @@ const ALLOWED: &[(&str, usize)] = &[
     ("services/aurora/src/agent/upgraded.rs", 1),
     ("services/aurora/src/agent/writer.rs", 1),
     ("services/dynamodb/src/backups/run.rs", 1),
-    ("services/rds/src/agent/mysql/log_mirror.rs", 1),
-    ("services/rds/src/agent/trial.rs", 1),
+    ("services/rds-agent/src/mysql/log_mirror.rs", 1),
+    ("services/rds-agent/src/trial.rs", 1),
     ("services/rds/src/regions/envoy.rs", 1),
 ];
 

@@ -10,6 +10,7 @@ use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
 
+use quorate_base::Backoff;
 use quorate_dynamo_store::{MemberId, Partition, Sequence, ShareEffect, Version};
 
 use crate::leader::{Leader, ReplicationError, carry_out, until};
@@ -22,9 +23,7 @@ const NOTE_EVERY: Duration = Duration::from_millis(250);
 /// The most replication batches in flight to one region. A batch has each item once, so this also caps one item's writes per round
 /// trip. The receiver reorders them.
 const BATCHES_AT_ONCE: usize = 64;
-/// Bounds of the retry backoff for a region.
-const PAUSE_MIN: Duration = Duration::from_millis(2);
-const PAUSE_MAX: Duration = Duration::from_millis(200);
+const SEND_BACKOFF: Backoff = Backoff::from_millis(2, 200);
 
 /// The leader's in-memory replication progress for each peer, which is ahead of the checkpoint in its log.
 #[derive(Default)]
@@ -167,7 +166,7 @@ impl<L: Leader> Sender<'_, L> {
     /// Sends item versions to a peer region, and retries until it has them all, however long a network partition lasts.
     async fn hand_over(&self, versions: Vec<Version>) {
         let mut ask = Ask::Take(versions);
-        let mut pause = PAUSE_MIN;
+        let mut backoff = SEND_BACKOFF;
         loop {
             let reply = self.leader.ask(self.to, &ask).await;
             self.progress.of(self.to, |sent| {
@@ -180,8 +179,7 @@ impl<L: Leader> Sender<'_, L> {
                 let left = BTreeSet::from_iter(left);
                 versions.retain(|version| left.contains(&version.key));
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            sleep(backoff.next_pause()).await;
         }
     }
 }

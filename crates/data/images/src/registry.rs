@@ -13,6 +13,8 @@ use oci_client::{Client, Reference};
 use tokio::fs::File;
 use tokio::io::{AsyncSeekExt, AsyncWriteExt};
 
+use quorate_base::Backoff;
+
 use crate::checked::hex_of;
 use crate::error::ImageError;
 use crate::unpack::{Image, Layer, Progress};
@@ -21,8 +23,7 @@ use crate::unpack::{Image, Layer, Progress};
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// Maximum consecutive attempts without progress, as in Docker.
 const TRIES_MAX: u32 = 5;
-/// Initial retry backoff, which doubles with each attempt.
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
+const DOWNLOAD_BACKOFF: Backoff = Backoff::from_millis(500, 4_000);
 
 /// The settings for pulling container images from registries.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -191,7 +192,7 @@ impl Tries {
         if !may_pass || self.0 >= TRIES_MAX {
             return false;
         }
-        tokio::time::sleep(RETRY_PAUSE * (1 << (self.0 - 1))).await;
+        tokio::time::sleep(DOWNLOAD_BACKOFF.pause(u64::from(self.0 - 1))).await;
         true
     }
 }

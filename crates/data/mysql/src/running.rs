@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use mysql_async::Row;
+use quorate_base::Backoff;
 use quorate_engines::{EngineAccount, EngineError, EngineProcess, ExitKind, durable, millis};
 use tokio::sync::Mutex;
 
@@ -29,9 +30,7 @@ use crate::standby::{NO_SUCH_THREAD, waits};
 use crate::unrepeatable::DIFFERS;
 use crate::{ADMIN_USER, memory_tables, table_case};
 
-/// The minimum and maximum backoff between checks that a starting server accepts connections.
-const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
-const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
+const READY_POLL_BACKOFF: Backoff = Backoff::from_millis(5, 50);
 
 /// How long a stopping server may take to finish its commits and disconnect its replicas.
 const QUIET_MAX: Duration = Duration::from_secs(1);
@@ -209,7 +208,7 @@ impl RunningMysql {
     /// administrator.
     pub async fn wait_ready(&self, within: Duration) -> Result<(), EngineError> {
         let since = Instant::now();
-        let mut pause = POLL_PAUSE_MIN;
+        let mut backoff = READY_POLL_BACKOFF;
         loop {
             if let Some(kind) = self.process.exit() {
                 let error = self.process.explain_end(&kind);
@@ -249,8 +248,7 @@ impl RunningMysql {
                     });
                 }
             }
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(POLL_PAUSE_MAX);
+            tokio::time::sleep(backoff.next_pause()).await;
         }
     }
 

@@ -1,8 +1,9 @@
-//! Basic types that at least three crates share: ids, ARNs, epochs, times and ports.
+//! Basic types that at least three crates share: ids, ARNs, epochs, times, ports and backoff.
 //!
 //! Owns the spelling of names that cross crates. Must not know what any service does with them.
 
 mod arn;
+mod backoff;
 mod boxed;
 mod epoch;
 mod names;
@@ -12,6 +13,7 @@ mod time;
 mod window;
 
 pub use arn::{AccountId, Arn};
+pub use backoff::Backoff;
 pub use boxed::Boxed;
 pub use epoch::{Epoch, Revision};
 pub use names::{NameError, NodeId, RegionName, ZoneName};

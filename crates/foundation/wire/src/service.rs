@@ -122,3 +122,21 @@ pub trait Service: Send + Sync {
     /// large), in the protocol of this service.
     fn refuse(&self, request_id: &str, error: &crate::error::FrontDoorError) -> Response<Bytes>;
 }
+
+/// Gives a service the method `into_service`.
+///
+/// Generic code is compiled in the crate that turns it into a trait object. With this method, that is the service's own crate, and
+/// not the binary's, which is built last and alone.
+#[macro_export]
+macro_rules! into_service {
+    ($service:ty) => {
+        impl $service {
+            /// The finished service, for a gateway.
+            #[must_use]
+            #[inline(never)]
+            pub fn into_service(self) -> ::std::sync::Arc<dyn $crate::service::Service> {
+                ::std::sync::Arc::new(self)
+            }
+        }
+    };
+}

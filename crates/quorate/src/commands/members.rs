@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_elasticache::api::members::TABLES;
-use quorate_rds::api::members::{
+use quorate_rds_api::members::{
     AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS, OTHERS,
 };
 use quorate_wire::members::{Handling, Listed, Table};

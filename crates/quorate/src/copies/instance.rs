@@ -9,11 +9,11 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{Draft, Stored};
 use quorate_disposal::Owner;
 use quorate_engines::WalPosition;
-use quorate_rds::agent::{COPY_METHOD, CopyOrder, CopyState, RETIRED_SNAPSHOT_METHOD, ScrubRecord};
 use quorate_rds::events::ResourceOwner;
 use quorate_rds::model::{
     Desired, Instance, Role, Snapshot, Topology, id_of_cluster, reported_name,
 };
+use quorate_rds_agent::{COPY_METHOD, CopyOrder, CopyState, RETIRED_SNAPSHOT_METHOD, ScrubRecord};
 
 use super::nodes::{READ_WAIT, RegionNodes};
 use super::rows::{CopyRow, RestoreCall, ScrubRow};

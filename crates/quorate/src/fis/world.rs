@@ -47,7 +47,7 @@ pub(crate) fn fis_service(
             }),
         })
     };
-    Arc::new(FisService::start(regions.iter().map(of_region).collect()))
+    FisService::start(regions.iter().map(of_region).collect()).into_service()
 }
 
 impl World for RegionWorld {

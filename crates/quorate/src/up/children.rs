@@ -13,7 +13,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 use tokio::sync::Mutex;
 
-use quorate_base::{NodeId, UnixMillis, ZoneName};
+use quorate_base::{Backoff, NodeId, UnixMillis, ZoneName};
 use quorate_installation::control::ZoneRow;
 use quorate_installation::layout::Layout;
 use quorate_installation::processes::{
@@ -43,8 +43,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 struct Restart {
     /// When the node was last restarted.
     started: Option<Instant>,
-    /// The backoff before the last restart.
-    pause: Duration,
+    /// The restarts since the node last ran for a while.
+    retries: u64,
     /// When the next restart is due, once the node has exited.
     due: Option<Instant>,
 }
@@ -55,12 +55,8 @@ impl Restart {
         let ran_well = self
             .started
             .is_none_or(|started| now.duration_since(started) > RESTART_PAUSE_MAX);
-        self.pause = if ran_well {
-            RESTART_PAUSE_MIN
-        } else {
-            (self.pause * 2).clamp(RESTART_PAUSE_MIN, RESTART_PAUSE_MAX)
-        };
-        self.pause
+        self.retries = if ran_well { 0 } else { self.retries + 1 };
+        Backoff::new(RESTART_PAUSE_MIN, RESTART_PAUSE_MAX).pause(self.retries)
     }
 }
 

@@ -1,5 +1,7 @@
 //! CloudTrail's `LookupEvents`.
 
+use std::sync::Arc;
+
 use quorate_wire::error::bad;
 use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
 use quorate_wire::model::Operations;
@@ -127,6 +129,15 @@ fn summary(event: &Value) -> Value {
         "Resources": Value::from_iter(texts(event, "resources.ARN").into_iter().map(resource)),
         "CloudTrailEvent": event.to_string(),
     })
+}
+
+impl Trail {
+    /// The finished service, for a gateway (see `quorate_wire::into_service`).
+    #[must_use]
+    #[inline(never)]
+    pub fn into_service(self: Arc<Self>) -> Arc<dyn quorate_wire::service::Service> {
+        self
+    }
 }
 
 impl Api for Trail {

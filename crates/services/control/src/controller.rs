@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
-use quorate_base::Revision;
+use quorate_base::{Boxed, Revision};
 
 use crate::absence::Absence;
 use crate::change_log::ChangedKeys;
@@ -75,7 +75,23 @@ pub trait Controller: Send {
 
 /// Runs a controller's reconcile loop whenever this node leads the catalog, until the future is dropped.
 /// [`Replica::monitor_sessions`] must run too.
-pub async fn run_controller(replica: Arc<Replica>, controller: impl Controller) {
+pub fn run_controller(
+    replica: Arc<Replica>,
+    controller: impl Controller + 'static,
+) -> Boxed<'static, ()> {
+    boxed_reconcile_loop(replica, Box::new(controller))
+}
+
+/// Not generic, so that the loop is compiled once, in this crate.
+#[inline(never)]
+fn boxed_reconcile_loop(
+    replica: Arc<Replica>,
+    controller: Box<dyn Controller>,
+) -> Boxed<'static, ()> {
+    Box::pin(reconcile_loop(replica, controller))
+}
+
+async fn reconcile_loop(replica: Arc<Replica>, controller: Box<dyn Controller>) {
     let view = replica.catalog().view().clone();
     let mut wakeup = view.subscribe();
     let mut inputs = view.watch(&[controller.inputs(), vec![key_of::<AwaitedNodes>("")]].concat());
@@ -130,16 +146,16 @@ pub async fn run_controller(replica: Arc<Replica>, controller: impl Controller) 
     }
 }
 
-struct Passes<'a, C> {
+struct Passes<'a> {
     replica: &'a Replica,
     view: View,
-    controller: C,
+    controller: Box<dyn Controller>,
     absence: Absence,
     /// The catalog view's revision before the last reconcile pass.
     seen: Revision,
 }
 
-impl<C: Controller> Passes<'_, C> {
+impl Passes<'_> {
     /// Runs one reconcile pass over the changed resources, or over all. True if any catalog change was due.
     async fn run(&mut self, only: Option<ChangedKeys>) -> bool {
         self.seen = self.view.revision();

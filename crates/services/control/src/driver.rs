@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use quorate_base::UnixMillis;
+use quorate_base::{Backoff, UnixMillis};
 
 use crate::error::CatalogError;
 use crate::polling::{Polling, until_tick};
@@ -22,9 +22,7 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// The polling interval while a member's next reconcile step waits for work elsewhere.
 const WAIT_EVERY: Duration = Duration::from_millis(250);
-/// The minimum and maximum backoff after a failed step.
-const RETRY_MIN: Duration = Duration::from_millis(100);
-const RETRY_MAX: Duration = Duration::from_secs(5);
+const FAILED_STEP_BACKOFF: Backoff = Backoff::from_millis(200, 5_000);
 /// The longest interval between scans for databases and caches that are placed on this node, but have no reconcile task yet.
 const GATHER_EVERY: Duration = Duration::from_secs(2);
 /// The retry delay after a node fails to register its capabilities in the catalog.
@@ -75,7 +73,7 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
     let mut counted = None;
     let mut inputs = member.inputs();
     let mut wakeup = view.watch(&inputs);
-    let mut retry = RETRY_MIN;
+    let mut backoff = FAILED_STEP_BACKOFF;
     loop {
         wakeup.mark_unchanged();
         let step = tokio::select! {
@@ -92,15 +90,15 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
         let pause = match step {
             Ok(Progress::Gone) => return,
             Ok(Progress::Done) => {
-                retry = RETRY_MIN;
+                backoff = FAILED_STEP_BACKOFF;
                 continue;
             }
             Ok(Progress::Steady) => {
-                retry = RETRY_MIN;
+                backoff = FAILED_STEP_BACKOFF;
                 POLL_EVERY
             }
             Ok(Progress::Idle) => {
-                retry = RETRY_MIN;
+                backoff = FAILED_STEP_BACKOFF;
                 until_tick(UnixMillis::now(), polling.idle_period())
             }
             Ok(Progress::Asleep) => Duration::MAX,
@@ -108,8 +106,7 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
             Ok(Progress::Waiting) => WAIT_EVERY,
             Err(e) => {
                 member.failed(e).await;
-                retry = (retry * 2).min(RETRY_MAX);
-                retry
+                backoff.next_pause()
             }
         };
         let current = member.inputs();

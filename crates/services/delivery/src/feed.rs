@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use quorate_base::UnixMillis;
+use quorate_base::{Backoff, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Txn};
 use quorate_sdk::{ApiError, Client};
 use quorate_wire::client::text;
@@ -45,7 +45,7 @@ pub(crate) trait Sink: Sync {
 
 /// The backoff after this many failures in a row.
 pub(crate) fn backoff(failures: u64) -> Duration {
-    Duration::from_millis(50 << failures.min(7))
+    Backoff::from_millis(50, 6_400).pause(failures)
 }
 
 /// A hash of a record's key, equal for all records of one item.

@@ -8,10 +8,10 @@ use quorate_base::UnixMillis;
 use quorate_control::key_of;
 use quorate_engines::{SessionMonitor, Wait};
 use quorate_metrics::{Subject, Summary};
-use quorate_rds::agent::AgentHost;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::Instance;
 use quorate_rds::monitored::Monitored;
+use quorate_rds_agent::AgentHost;
 use tokio::task::JoinSet;
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use quorate_control::NodeRecord;
 use quorate_engines::{SessionMonitor, UserSession, Wait};
-use quorate_rds::agent::AgentHost;
 use quorate_rds::monitored::Monitored;
+use quorate_rds_agent::AgentHost;
 use quorate_region::transport::Router;
 use quorate_sql_lexer::Dialect;
 use quorate_wire::frame::Refusal;

@@ -140,7 +140,7 @@ pub fn instance_snapshot_event(
 
 /// Adds the DB instance's own event for a snapshot that begins or is complete. Users' event handlers that copy snapshots wait for
 /// it.
-pub(crate) fn with_backup_event(
+pub fn with_backup_event(
     txn: Txn,
     at: UnixMillis,
     owner: &ResourceOwner,

@@ -1,10 +1,7 @@
-//! The RDS API, and the DB instances behind it.
+//! The model of RDS: the records of DB instances, clusters, proxies and deployments, and the decisions about them.
 //!
-//! Owns all rules about DB instances, and the API of DB clusters. Must not know how its records are replicated or its connections
-//! are relayed.
+//! Owns all rules about DB instances. Must not know AWS's requests (`quorate-rds-api`), nor start an engine (`quorate-rds-agent`).
 
-pub mod agent;
-pub mod api;
 pub mod blue_green;
 pub mod clusters;
 pub mod controller;
@@ -12,6 +9,7 @@ pub mod decide;
 pub mod effective;
 pub mod events;
 pub mod exposure;
+pub mod fixture;
 pub mod global;
 pub mod logs;
 pub mod model;
@@ -23,5 +21,8 @@ pub mod parameters;
 pub mod proxies;
 pub mod recovery;
 pub mod regions;
+mod request_fields;
 pub mod secrets;
+#[cfg(test)]
+mod test_region;
 pub mod withheld;

@@ -46,7 +46,7 @@ const LOGS: [(&str, EngineLog); 5] = [
 ];
 
 /// Whether this type of log is really exported. AWS's other types are accepted, but have no content here.
-pub(crate) fn is_exportable(log: &str) -> bool {
+pub fn is_exportable(log: &str) -> bool {
     LOGS.iter().any(|(name, _)| *name == log)
 }
 

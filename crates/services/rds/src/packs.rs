@@ -43,11 +43,11 @@ impl PacksError {
 }
 
 /// Groups file chunks into packs, and passes each full pack on for upload.
-pub(crate) type Packing = Packer<Box<dyn FnMut(FullPack) -> io::Result<()> + Send>>;
+pub type Packing = Packer<Box<dyn FnMut(FullPack) -> io::Result<()> + Send>>;
 
 /// Uploads the files that `fill` adds, as archive objects (packs) whose names begin with `stem`. Chunks that the snapshot `earlier`
 /// has are not stored again; with `true` beside it, only once their packs were verified. The new snapshot is complete once its manifest is stored too.
-pub(crate) async fn store_packs(
+pub async fn store_packs(
     archive: &Archive,
     stem: &str,
     earlier: Option<(&SnapshotObject, bool)>,
@@ -106,7 +106,7 @@ async fn present_packs(
 }
 
 /// Stores the manifest that lists a snapshot's data files (packs), whose names begin with `stem`. Returns the manifest's name.
-pub(crate) async fn store_manifest(
+pub async fn store_manifest(
     archive: &Archive,
     stem: &str,
     manifest: &Manifest,
@@ -143,7 +143,7 @@ pub(crate) async fn read_if_intact(
 }
 
 /// Restores a snapshot's files into an empty folder, without fsync. True if the backup tool must still prepare them.
-pub(crate) async fn unpack(
+pub async fn unpack(
     archive: &Archive,
     object: &SnapshotObject,
     folder: &Path,

@@ -135,7 +135,7 @@ pub(crate) fn replica_settings(view: &View, group: &str) -> Result<BTreeSet<Stri
 }
 
 /// Whether a read replica may hold what its source has not: data from before a mistake, or clients' own writes.
-pub(crate) fn may_hold_own_data(replica: &Instance, group: Option<&ParameterGroup>) -> bool {
+pub fn may_hold_own_data(replica: &Instance, group: Option<&ParameterGroup>) -> bool {
     let is_more_than_filter = |name: String| !quorate_mysql::is_filter(&name);
     let has_target = |group: &ParameterGroup| {
         let names = group.settings.keys();
@@ -170,7 +170,7 @@ pub(crate) fn lost_replica_settings(
 }
 
 /// The warnings for a read replica that gets this group's parameters.
-pub(crate) fn replica_warnings(group: &ParameterGroup) -> impl Iterator<Item = String> {
+pub fn replica_warnings(group: &ParameterGroup) -> impl Iterator<Item = String> {
     let given = group.settings.iter().filter(|(_, it)| !it.value.is_empty());
     given.filter_map(|(name, _)| quorate_mysql::filter_warning(&name.replace('-', "_")))
 }

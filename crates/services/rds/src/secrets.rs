@@ -73,6 +73,3 @@ impl Databases for MasterPasswords {
         }))
     }
 }
-
-#[cfg(test)]
-mod tests;

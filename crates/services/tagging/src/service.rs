@@ -20,6 +20,8 @@ const CHANGED_MAX: usize = 20;
 /// The service, with a client for each region that this gateway serves.
 pub struct TaggingService(pub Vec<Client>);
 
+quorate_wire::into_service!(TaggingService);
+
 impl Api for TaggingService {
     const SIGNING_NAME: &'static str = "tagging";
     const FORMAT: Format = Format::Json11;

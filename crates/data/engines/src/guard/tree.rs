@@ -9,16 +9,14 @@ use std::fs;
 use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::thread;
-use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, getpid};
+use quorate_base::Backoff;
 
-/// Bounds of the backoff between attempts to kill all remaining descendant processes.
-const ROUND_PAUSE_MIN: Duration = Duration::from_millis(1);
-const ROUND_PAUSE_MAX: Duration = Duration::from_millis(50);
+const KILL_BACKOFF: Backoff = Backoff::from_millis(1, 50);
 
 /// How a process ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +46,7 @@ pub(super) fn reap(engine: Pid) -> (Option<Ended>, bool) {
 /// Kills all descendant processes and returns when nothing is left, however long that takes: a process in an uninterruptible wait
 /// dies only when its disk answers.
 pub(super) fn kill_all(engine: Pid, cgroup_kill: Option<&OwnedFd>) {
-    let mut pause = ROUND_PAUSE_MIN;
+    let mut backoff = KILL_BACKOFF;
     loop {
         if let Some(file) = cgroup_kill {
             let _ = nix::unistd::write(file, b"1");
@@ -58,8 +56,7 @@ pub(super) fn kill_all(engine: Pid, cgroup_kill: Option<&OwnedFd>) {
         if !left {
             return;
         }
-        thread::sleep(pause);
-        pause = (pause * 2).min(ROUND_PAUSE_MAX);
+        thread::sleep(backoff.next_pause());
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_base::Backoff;
+
 use super::AGENT_ACCOUNT;
 use super::access::Accounts;
 use super::client::{RedisClient, Unready};
@@ -15,9 +17,7 @@ use crate::error::EngineError;
 use crate::guard::{GuardProgram, Signal};
 use crate::process::{EngineProcess, Launch, millis};
 
-/// The shortest backoff between two checks of whether a starting Redis server is ready. The next constant is the longest.
-const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
-const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
+const READY_POLL_BACKOFF: Backoff = Backoff::from_millis(5, 50);
 
 /// The Redis executable, OS account and supervisor program that all Redis servers of a node share.
 #[derive(Debug, Clone)]
@@ -197,7 +197,7 @@ pub(crate) async fn wait_ready(
     within: Duration,
 ) -> Result<(), EngineError> {
     let since = Instant::now();
-    let mut pause = POLL_PAUSE_MIN;
+    let mut backoff = READY_POLL_BACKOFF;
     loop {
         if let Some(kind) = process.exit() {
             return Err(refused_setting(process.explain_end(&kind)));
@@ -215,8 +215,7 @@ pub(crate) async fn wait_ready(
                 log_tail: process.last_words(),
             });
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(POLL_PAUSE_MAX);
+        tokio::time::sleep(backoff.next_pause()).await;
     }
 }
 

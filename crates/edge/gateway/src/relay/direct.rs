@@ -16,7 +16,7 @@ use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use quorate_base::Epoch;
+use quorate_base::{Backoff, Epoch};
 use quorate_control::EndpointProtocol;
 use quorate_steering::{Connection, Owner, Steering, connections, cut, find_listener};
 use tokio::sync::watch;
@@ -24,9 +24,8 @@ use tokio::sync::watch;
 use crate::relay::slot::Targets;
 use crate::relay::state::EndpointState;
 
-/// Initial backoff for probing a target that does not accept clients. It doubles each time.
-const PAUSE: Duration = Duration::from_millis(20);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// For probing a target that does not accept clients.
+const PROBE_BACKOFF: Backoff = Backoff::from_millis(20, 1_000);
 /// How long the relay needs at most to accept the connections queued on its own listener.
 const TAKEN: Duration = Duration::from_millis(50);
 
@@ -115,7 +114,7 @@ impl Leader<'_> {
         if !held.direct || target.is_ipv4() != self.at.is_ipv4() || !is_here(target) {
             return false;
         }
-        let mut pause = PAUSE;
+        let mut backoff = PROBE_BACKOFF;
         loop {
             let lets_in = match line.protocol {
                 EndpointProtocol::Postgres => {
@@ -139,8 +138,7 @@ impl Leader<'_> {
                     Err(error) => self.give_up(line, &error),
                 }
             }
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            tokio::time::sleep(backoff.next_pause()).await;
         }
     }
 

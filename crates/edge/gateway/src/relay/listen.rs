@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use quorate_base::Backoff;
 use quorate_control::EndpointProtocol;
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
@@ -78,8 +79,7 @@ const WARN_AFTER_TRIES: u32 = 3;
 /// Binds the endpoint's address, retrying with backoff while it is in use.
 async fn bind_at_last(line: &EndpointState) -> TcpListener {
     let config = &line.shared.config;
-    let pause_max = Duration::from_millis(config.bind_pause_max_ms).max(BIND_PAUSE);
-    let mut pause = BIND_PAUSE;
+    let mut backoff = Backoff::new(BIND_PAUSE, Duration::from_millis(config.bind_pause_max_ms));
     let mut tries = 0_u32;
     let bind = if line.at.host.is_some() {
         bind_floating
@@ -106,8 +106,7 @@ async fn bind_at_last(line: &EndpointState) -> TcpListener {
                 tracing::error!(endpoint = %line.id, region = %line.region, %address, %error, "{why}");
             }
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(pause_max);
+        tokio::time::sleep(backoff.next_pause()).await;
     }
 }
 

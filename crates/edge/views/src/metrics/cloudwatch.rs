@@ -12,9 +12,9 @@ use quorate_control::Remote;
 use quorate_dynamodb::model::TableRecord;
 use quorate_dynamodb::survey::Surveyor;
 use quorate_metrics::{Batch, Metric, Recorder, Subject, Summary};
-use quorate_rds::agent::metric_subjects;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::events::ResourceOwner;
+use quorate_rds_agent::metric_subjects;
 
 use crate::metrics::protection::ProtectionWatch;
 use crate::status::{ClusterVolume, PAUSED, RegionStatus, ResourceStatus, region_status};

@@ -9,13 +9,13 @@ use quorate_control::{EndpointAddress, Stored};
 use quorate_elasticache::api::members::{SERVERLESS, table_of};
 use quorate_elasticache::model::{Cache, CacheKind};
 use quorate_network::NetworkStatus;
-use quorate_rds::api::deployment_status;
-use quorate_rds::api::members::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS};
 use quorate_rds::blue_green::Deployment;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::global::GlobalCluster;
 use quorate_rds::model::{Instance, reported_name};
 use quorate_rds::proxies::Proxy;
+use quorate_rds_api::deployment_status;
+use quorate_rds_api::members::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS};
 
 use super::deliveries::Deliveries;
 

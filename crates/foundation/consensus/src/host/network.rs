@@ -29,8 +29,7 @@ type AskError = RPCError<VoterId, Voter, RaftError<VoterId>>;
 
 /// How long to wait for an unresponsive peer before reporting it to openraft, which then retries.
 const SILENT_WAIT: Duration = Duration::from_millis(APPEND_TIMEOUT_MS - 200);
-/// The minimum and maximum backoff after a failed Raft RPC.
-const BACKOFF_MS: (u64, u64) = (20, 640);
+const FAILED_RPC_BACKOFF: quorate_base::Backoff = quorate_base::Backoff::from_millis(20, 640);
 /// Retry delays for a new group's first vote request. Replicas start at slightly different times, and a retry is quicker than a
 /// second election.
 const FIRST_VOTE_PAUSES_MS: [u64; 4] = [1, 2, 4, 8];
@@ -162,9 +161,7 @@ impl RaftNetwork<Types> for Peer {
     }
 
     fn backoff(&self) -> Backoff {
-        let (shortest, longest) = BACKOFF_MS;
-        let pauses = std::iter::successors(Some(shortest), move |ms| Some((ms * 2).min(longest)));
-        Backoff::new(pauses.map(Duration::from_millis))
+        Backoff::new((0..).map(|retries| FAILED_RPC_BACKOFF.pause(retries)))
     }
 }
 

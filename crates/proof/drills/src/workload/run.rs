@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_base::Backoff;
 use quorate_oracle::WriteId;
 use quorate_oracle::ledger::History;
 use tokio::sync::watch;
@@ -118,7 +119,7 @@ impl Writer {
 
     /// Connects, retrying until that succeeds. None if the client is told to stop first.
     async fn connect(&mut self) -> Option<Box<dyn Session>> {
-        let mut backoff = self.config.backoff_min;
+        let mut backoff = Backoff::new(self.config.backoff_min, self.config.backoff_max);
         loop {
             if *self.stop.borrow() {
                 return None;
@@ -128,10 +129,9 @@ impl Writer {
                 Err(error) => tracing::debug!(client = self.client, %error, "no connection"),
             }
             tokio::select! {
-                () = tokio::time::sleep(backoff) => {}
+                () = tokio::time::sleep(backoff.next_pause()) => {}
                 _ = self.stop.changed() => {}
             }
-            backoff = (backoff * 2).min(self.config.backoff_max);
         }
     }
 

@@ -3,9 +3,9 @@
 use anyhow::{Context, ensure};
 
 use quorate_drills::Row;
-use quorate_rds::api::deployment_status;
 use quorate_rds::blue_green::Deployment;
 use quorate_rds::offerings::family_of;
+use quorate_rds_api::deployment_status;
 
 use super::Prover;
 use super::planned::{add_proxy, ledger, trial};

@@ -2,7 +2,6 @@
 
 use quorate_base::{Epoch, Revision, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Stored, key_of, retry};
-use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::{
     Cluster, ClusterMember, ClusterParameterGroup, ClusterUpgrade, Volume,
 };
@@ -11,6 +10,7 @@ use quorate_rds::clusters::records::{self, At};
 use quorate_rds::events::cluster_event;
 use quorate_rds::model::Access;
 use quorate_rds::model::{EventCategory, ParameterGroup};
+use quorate_rds_agent::StepError;
 use std::collections::BTreeSet;
 
 use crate::agent::host::AuroraHost;

@@ -1,7 +1,7 @@
 //! The writer of a global cluster's primary stops taking writes: for a switchover, or because another region has taken over.
 
-use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::Demotion;
+use quorate_rds_agent::StepError;
 
 use super::assignment::Assignment;
 use super::engine::{Part, Server};

@@ -1,9 +1,9 @@
 //! The reconcile loop of one member: reads the state, decides the next step and executes it, until the member is gone.
 
 use quorate_control::{Driven, Progress, QUEUED, Turn, Work};
-use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::ClusterStatus;
 use quorate_rds::proxies::Interruption;
+use quorate_rds_agent::StepError;
 
 use crate::agent::assignment::Assignment;
 use crate::agent::engine::Stop;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use quorate_rds::agent::StepError;
 use quorate_rds::clusters::records;
+use quorate_rds_agent::StepError;
 
 use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;

@@ -3,9 +3,9 @@
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
 use quorate_engines::EngineError;
-use quorate_rds::agent::{StepError, prepare_folder};
 use quorate_rds::events::cluster_event;
 use quorate_rds::model::EventCategory;
+use quorate_rds_agent::{StepError, prepare_folder};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;

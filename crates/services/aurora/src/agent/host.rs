@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use quorate_archive::Archive;
 use quorate_base::Epoch;
-use quorate_rds::agent::AgentHost;
+use quorate_rds_agent::AgentHost;
 use quorate_region::transport::Caller;
 use quorate_volume::protocol::VolumeId;
 use quorate_volume::{Layout, SegmentHost};

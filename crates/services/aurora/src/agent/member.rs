@@ -6,11 +6,11 @@ use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{Turn, key_of};
 use quorate_engines::{EngineError, MemberPaths};
 use quorate_folders::EncryptedFolder;
-use quorate_rds::agent::{Analyzing, Certificates, Quota, Upgrading};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
 use quorate_rds::clusters::records;
 use quorate_rds::regions::Relay;
 use quorate_rds::withheld::Withheld;
+use quorate_rds_agent::{Analyzing, Certificates, Quota, Upgrading};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 

@@ -5,9 +5,9 @@ use std::{fs, io};
 
 use quorate_control::Progress;
 use quorate_engines::EngineError;
-use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::AuroraEngineState;
 use quorate_rds::model::{Restore, Snapshot, SnapshotStatus};
+use quorate_rds_agent::StepError;
 
 use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;

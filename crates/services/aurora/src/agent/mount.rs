@@ -13,7 +13,7 @@ use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::{mpsc, watch};
 
 use quorate_engines::EngineError;
-use quorate_rds::agent::StepError;
+use quorate_rds_agent::StepError;
 use quorate_volume::VolumeStatus;
 use quorate_volume::protocol::Lsn;
 use quorate_volume_fs::fuse::take_away;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::{Cluster, Volume};
+use quorate_rds_agent::StepError;
 
 use crate::agent::assignment::Assignment;
 use crate::agent::engine::Server;

@@ -3,8 +3,8 @@
 //! The volume's files do not change until the promoted reader's files replace them. So whatever fails until then, an engine can
 //! start on them.
 
-use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::AuroraEngineState;
+use quorate_rds_agent::StepError;
 use quorate_volume::protocol::VolumeEpoch;
 
 use crate::agent::assignment::Assignment;

@@ -11,10 +11,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use quorate_control::Progress;
-use quorate_rds::agent::{StepError, disk_of};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
 use quorate_rds::clusters::records;
 use quorate_rds::proxies::Interruption;
+use quorate_rds_agent::{StepError, disk_of};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Part, Server, Stop};

@@ -6,10 +6,10 @@
 use std::net::SocketAddr;
 
 use quorate_engines::EngineError;
-use quorate_rds::agent::{StepError, replica_slot};
 use quorate_rds::clusters::model::{Cluster, ClusterFollowing};
 use quorate_rds::model::{Contact, Instance};
 use quorate_rds::offerings::Program;
+use quorate_rds_agent::{StepError, replica_slot};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Following, Part, Server};

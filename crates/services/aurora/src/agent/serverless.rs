@@ -7,11 +7,11 @@ use tokio::task::JoinSet;
 use quorate_base::UnixMillis;
 use quorate_control::{Progress, Txn};
 use quorate_engines::{EngineError, HostUsage};
-use quorate_rds::agent::{StepError, metric_subjects};
 use quorate_rds::clusters::model::{AuroraEngineState, Capacity};
 use quorate_rds::clusters::records;
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{EventCategory, MemberState};
+use quorate_rds_agent::{StepError, metric_subjects};
 use quorate_volume::protocol::VolumeId;
 use quorate_volume::redo::RedoSource;
 

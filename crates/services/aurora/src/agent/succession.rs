@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use quorate_engines::{EngineError, HostUsage, MemberPaths};
-use quorate_rds::agent::{Quota, StepError, listen_address};
+use quorate_rds_agent::{Quota, StepError, listen_address};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Engine, Part, Server, Stop};

@@ -10,12 +10,12 @@ use quorate_backup::end_chain;
 use quorate_base::UnixMillis;
 use quorate_control::{Progress, retry};
 use quorate_engines::{EngineError, MemberPaths};
-use quorate_rds::agent::{Analyzing, Phase, StepError, Upgrading, prepare_folder};
 use quorate_rds::clusters::model::{AuroraEngineState, Cluster, ClusterBackup, ClusterUpgrade};
 use quorate_rds::clusters::records;
 use quorate_rds::clusters::records::At;
 use quorate_rds::events::cluster_event;
 use quorate_rds::model::{EventCategory, UpgradeStage};
+use quorate_rds_agent::{Analyzing, Phase, StepError, Upgrading, prepare_folder};
 
 use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Server, Stop};

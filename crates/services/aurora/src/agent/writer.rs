@@ -5,10 +5,10 @@ use std::path::Path;
 use quorate_control::Progress;
 use quorate_engines::EngineError;
 use quorate_mysql::UNREPEATABLE;
-use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport};
 use quorate_rds::clusters::records;
 use quorate_rds::model::{EventCategory, ParametersApplied};
+use quorate_rds_agent::StepError;
 use tokio::time::Instant;
 
 use crate::agent::assignment::Assignment;

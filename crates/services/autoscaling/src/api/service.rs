@@ -57,6 +57,8 @@ async fn dispatch(operation: Op, request: Request<'_>) -> Result<Value, Refusal>
     }
 }
 
+quorate_wire::into_service!(AutoScalingService);
+
 impl Api for AutoScalingService {
     const SIGNING_NAME: &'static str = "application-autoscaling";
     const FORMAT: Format = Format::Json;

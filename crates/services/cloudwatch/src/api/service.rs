@@ -109,6 +109,8 @@ async fn dispatch(operation: Op, request: &Request<'_>) -> Result<Value, Refusal
     }
 }
 
+quorate_wire::into_service!(CloudWatchService);
+
 impl Api for CloudWatchService {
     const SIGNING_NAME: &'static str = "monitoring";
     const FORMAT: Format = Format::Any(NAMESPACE);

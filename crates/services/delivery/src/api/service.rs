@@ -45,6 +45,8 @@ impl MappingService {
     }
 }
 
+quorate_wire::into_service!(MappingService);
+
 impl Api for MappingService {
     const SIGNING_NAME: &'static str = "lambda";
     const FORMAT: Format = Format::Rest;

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use quorate_base::Backoff;
 use quorate_control::Stored;
 use quorate_engines::{EngineError, ExitKind};
 
@@ -16,9 +17,7 @@ use crate::events;
 use crate::model::{Cache, Member as MemberRecord, Shard};
 use crate::offerings::Directive;
 
-/// The initial backoff; it doubles with each attempt.
-const PAUSE_MIN: Duration = Duration::from_millis(200);
-const PAUSE_MAX: Duration = Duration::from_secs(30);
+const START_BACKOFF: Backoff = Backoff::from_millis(200, 30_000);
 /// How long an engine must run to count as started.
 const STARTED_AFTER: Duration = Duration::from_secs(10);
 /// How long a cache server must keep failing to start before users are notified, so that a briefly full disk causes no event.
@@ -42,7 +41,7 @@ struct Given {
 #[derive(Debug)]
 pub(crate) struct Failing {
     since: Instant,
-    pause: Duration,
+    retries: u64,
     last: Instant,
     why: String,
     is_notified: bool,
@@ -61,8 +60,8 @@ impl Member {
         let Some(failing) = &self.failing else {
             return Ok(None);
         };
-        let pauses =
-            failing.last.elapsed() < failing.pause && failing.given == self.given(cache, record)?;
+        let pauses = failing.last.elapsed() < START_BACKOFF.pause(failing.retries)
+            && failing.given == self.given(cache, record)?;
         Ok(pauses.then(|| failing.why.clone()))
     }
 
@@ -77,14 +76,14 @@ impl Member {
         let now = Instant::now();
         let failing = match self.failing.take().filter(|failing| failing.given == given) {
             Some(failing) => Failing {
-                pause: (failing.pause * 2).min(PAUSE_MAX),
+                retries: failing.retries + 1,
                 last: now,
                 why,
                 ..failing
             },
             None => Failing {
                 since: now,
-                pause: PAUSE_MIN,
+                retries: 0,
                 last: now,
                 why,
                 is_notified: false,
@@ -138,7 +137,7 @@ impl Member {
         self.discard(&self.replaced("its engine did not start on it"))
             .await?;
         if let Some(failing) = &mut self.failing {
-            (failing.is_emptied, failing.pause) = (true, PAUSE_MIN);
+            (failing.is_emptied, failing.retries) = (true, 0);
         }
         let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
         let message = format!("The copy of {name} may be damaged, and is rebuilt from its primary");

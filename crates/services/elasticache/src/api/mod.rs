@@ -36,4 +36,4 @@ use error::{Reply, Result, invalid, refused};
 pub use error::{ElastiCacheError, Kind};
 pub use permissions::complete;
 pub use region::ElastiCacheRegion;
-pub use service::{ElastiCacheApi, ElastiCacheService};
+pub use service::elasticache_service;

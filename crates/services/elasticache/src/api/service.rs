@@ -1,9 +1,12 @@
 //! ElastiCache's implementation of the service interface that the gateway calls.
 
+use std::sync::Arc;
+
 use http::StatusCode;
 use quorate_base::RegionName;
 use quorate_wire::access::{Depth, Need};
 use quorate_wire::query_service::{QueryApi, QueryCall, QueryService};
+use quorate_wire::service::Service;
 
 use crate::api::dispatch::dispatch;
 use crate::api::model::member as m;
@@ -22,10 +25,14 @@ const CASELESS: &[&str] = &[
 ];
 
 /// ElastiCache, in all regions that a gateway serves.
-pub type ElastiCacheService = QueryService<ElastiCacheApi>;
+#[must_use]
+#[inline(never)]
+pub fn elasticache_service(regions: Vec<ElastiCacheRegion>) -> Arc<dyn Service> {
+    Arc::new(QueryService::<ElastiCacheApi>::new(regions))
+}
 
 /// ElastiCache's implementation of the Query API.
-pub struct ElastiCacheApi;
+struct ElastiCacheApi;
 
 impl QueryApi for ElastiCacheApi {
     const SIGNING_NAME: &'static str = "elasticache";

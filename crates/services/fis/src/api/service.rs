@@ -65,6 +65,8 @@ async fn dispatch(request: &Request<'_>) -> Result<Value, Refusal> {
     }
 }
 
+quorate_wire::into_service!(FisService);
+
 impl Api for FisService {
     const SIGNING_NAME: &'static str = "fis";
     const FORMAT: Format = Format::Rest;

@@ -128,6 +128,8 @@ fn with_documents(need: Need, request: &Request<'_>) -> Need {
         .bringing(input.assume_role_policy_document.text(), PolicyKind::Trust)
 }
 
+quorate_wire::into_service!(IamService);
+
 impl Api for IamService {
     const SIGNING_NAME: &'static str = "iam";
     const FORMAT: Format = Format::Query(NAMESPACE);

@@ -268,6 +268,8 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
     Ok([need].into_iter().chain(tagging).chain(naming).collect())
 }
 
+quorate_wire::into_service!(StsService);
+
 impl Api for StsService {
     const SIGNING_NAME: &'static str = "sts";
     const FORMAT: Format = Format::Query(NAMESPACE);

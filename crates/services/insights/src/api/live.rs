@@ -31,6 +31,8 @@ quorate_wire::input! {
 /// Lists and ends the sessions of DB instances.
 pub struct SessionsService(pub InsightsService);
 
+quorate_wire::into_service!(SessionsService);
+
 impl Api for SessionsService {
     const SIGNING_NAME: &'static str = "pi-sessions";
     const FORMAT: Format = Format::Json;

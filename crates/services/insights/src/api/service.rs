@@ -63,6 +63,8 @@ impl InsightsService {
     }
 }
 
+quorate_wire::into_service!(InsightsService);
+
 impl Api for InsightsService {
     const SIGNING_NAME: &'static str = "pi";
     const FORMAT: Format = Format::Any("http://pi.amazonaws.com/doc/2018-02-27/");

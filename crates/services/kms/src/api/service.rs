@@ -119,6 +119,8 @@ fn side(request: &Request<'_>) -> Result<Side, Refusal> {
     })
 }
 
+quorate_wire::into_service!(KmsService);
+
 impl Api for KmsService {
     const SIGNING_NAME: &'static str = "kms";
     const TARGET: Option<&'static str> = Some("TrentService.");

@@ -60,7 +60,8 @@ impl DeploymentController {
         }
     }
 
-    pub(crate) fn decide(
+    /// The transaction that takes a deployment to its next stage, if one is due.
+    pub fn decide(
         &self,
         view: &View,
         pair: &Pair,

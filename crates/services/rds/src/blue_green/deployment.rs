@@ -19,44 +19,59 @@ pub struct Deployment {
     pub scan_ms: u64,
     /// `BlueGreenDeploymentName`.
     pub name: String,
-    pub(crate) created_at: UnixMillis,
-    pub(crate) tags: Vec<Tag>,
+    /// When the deployment was requested.
+    pub created_at: UnixMillis,
+    /// The deployment's tags.
+    pub tags: Vec<Tag>,
     /// The suffix of the identifiers of the blue/green deployment's green side.
-    pub(crate) suffix: String,
-    pub(crate) blue: SideState,
-    pub(crate) green: SideState,
-    pub(crate) target: Target,
-    pub(crate) stage: Stage,
+    pub suffix: String,
+    /// The side that serves before the switchover.
+    pub blue: SideState,
+    /// The side that serves after the switchover.
+    pub green: SideState,
+    /// The changes that the green side gets.
+    pub target: Target,
+    /// How far the deployment has come.
+    pub stage: Stage,
     /// The log position at which the green side was detached from the blue one.
-    pub(crate) fork: Position,
+    pub fork: Position,
     /// Why the last switchover was canceled.
-    pub(crate) canceled: Option<String>,
+    pub canceled: Option<String>,
     /// The green side's read replicas and readers, whose creation waits until it is upgraded. Their endpoints exist from the
     /// start.
-    pub(crate) later_replicas: BTreeMap<String, Instance>,
-    pub(crate) later_readers: BTreeMap<String, ClusterMember>,
+    pub later_replicas: BTreeMap<String, Instance>,
+    /// The green side's readers, where it is a cluster; see `later_replicas`.
+    pub later_readers: BTreeMap<String, ClusterMember>,
 }
 
 /// The blue or green side's state, and the report of its writer's agent.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct SideState {
-    pub(crate) resource_id: String,
+pub struct SideState {
+    /// The resource id of the side's instance or cluster.
+    pub resource_id: String,
     /// This side's last ARN, which is still reported after the side is deleted.
-    pub(crate) arn: String,
-    pub(crate) trouble: Option<String>,
+    pub arn: String,
+    /// Why the writer's agent cannot do its part of the current stage.
+    pub trouble: Option<String>,
     /// Whether this side's logical replication (publications or subscriptions) was removed when the deployment ended.
-    pub(crate) is_unlinked: bool,
+    pub is_unlinked: bool,
 }
 
 /// The settings that the green side gets once it is detached from the blue side's physical replication.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Target {
-    pub(crate) version: String,
-    pub(crate) version_asked: Option<String>,
-    pub(crate) is_major: bool,
-    pub(crate) class: String,
-    pub(crate) instance_group: String,
-    pub(crate) cluster_group: Option<String>,
+pub struct Target {
+    /// The green side's engine version.
+    pub version: String,
+    /// The version that users see in place of `version`.
+    pub version_asked: Option<String>,
+    /// Whether the green side gets another major version.
+    pub is_major: bool,
+    /// The green side's DB instance class.
+    pub class: String,
+    /// The green side's DB parameter group.
+    pub instance_group: String,
+    /// The green side's DB cluster parameter group, where it is a cluster.
+    pub cluster_group: Option<String>,
 }
 
 /// The stage of a blue/green deployment.
@@ -91,7 +106,8 @@ pub enum Stage {
 }
 
 impl Stage {
-    pub(crate) fn is_switching(&self) -> bool {
+    /// Whether a switchover is in progress.
+    pub fn is_switching(&self) -> bool {
         matches!(
             self,
             Stage::Comparing(_) | Stage::Closed(..) | Stage::Opening
@@ -99,17 +115,19 @@ impl Stage {
     }
 
     /// Whether replication from the blue side to the green side has ended permanently.
-    pub(crate) fn is_over(&self) -> bool {
+    pub fn is_over(&self) -> bool {
         matches!(self, Stage::Completed | Stage::Invalid(_) | Stage::Deleting)
     }
 }
 
 impl Deployment {
-    pub(crate) fn green_name(&self, blue: &str) -> String {
+    /// The identifier of the green copy of the instance or cluster `blue`.
+    pub fn green_name(&self, blue: &str) -> String {
         format!("{blue}{}", self.suffix)
     }
 
-    pub(crate) fn reported_trouble(&self) -> Option<String> {
+    /// The troubles that the two sides' agents report, as one message.
+    pub fn reported_trouble(&self) -> Option<String> {
         let reports = Vec::from_iter(
             [&self.blue, &self.green]
                 .into_iter()
@@ -120,7 +138,7 @@ impl Deployment {
 
     /// Invalidates the blue/green deployment after disaster recovery, because its sides are restored to different points in time.
     /// The controller then opens the blue side to clients.
-    pub(crate) fn abandon(&mut self) {
+    pub fn abandon(&mut self) {
         if !self.stage.is_over() {
             self.stage = Stage::Invalid(String::from(
                 "The region was recovered from a disaster. Create the deployment again.",

@@ -1,7 +1,7 @@
 //! Blue/green deployments: their records, and the decisions about them (`docs/design/blue-green.md`).
 //!
 //! Invariant: until a deployment is deleted, at most one of its sides has `Access::Open`.
-//! Must not know how an engine replicates: `agent::cutover` does the work on the servers.
+//! Must not know how an engine replicates: `quorate_rds_agent::cutover` does the work on the servers.
 
 mod controller;
 mod deployment;
@@ -12,6 +12,6 @@ mod side;
 
 pub use controller::DeploymentController;
 pub use deployment::{Deployment, Stage};
-pub(crate) use deployment::{SideState, Target};
-pub(crate) use pair::Pair;
-pub(crate) use side::{Side, Writer};
+pub use deployment::{SideState, Target};
+pub use pair::Pair;
+pub use side::{Side, Writer};

@@ -11,14 +11,18 @@ use crate::proxies::Drain;
 
 /// A blue/green deployment with its blue and green databases (sides). A side is none once it is deleted.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Pair {
-    pub(crate) stored: Stored<Deployment>,
-    pub(crate) blue: Option<Side>,
-    pub(crate) green: Option<Side>,
+pub struct Pair {
+    /// The deployment's record.
+    pub stored: Stored<Deployment>,
+    /// The database that serves before the switchover.
+    pub blue: Option<Side>,
+    /// The database that serves after the switchover.
+    pub green: Option<Side>,
 }
 
 impl Pair {
-    pub(crate) fn read(view: &View, stored: Stored<Deployment>) -> Result<Pair, CatalogError> {
+    /// Looks up a deployment's two sides.
+    pub fn read(view: &View, stored: Stored<Deployment>) -> Result<Pair, CatalogError> {
         Ok(Pair {
             blue: Side::find(view, &stored.record.blue.resource_id)?,
             green: Side::find(view, &stored.record.green.resource_id)?,
@@ -26,16 +30,18 @@ impl Pair {
         })
     }
 
-    pub(crate) fn stage(&self) -> &Stage {
+    /// How far the deployment has come.
+    pub fn stage(&self) -> &Stage {
         &self.stored.record.stage
     }
 
-    pub(crate) fn sides(&self) -> Option<(&Side, &Side)> {
+    /// The blue and the green side, while both exist.
+    pub fn sides(&self) -> Option<(&Side, &Side)> {
         self.blue.as_ref().zip(self.green.as_ref())
     }
 
     /// Why the green side is not replicating, or which changes it misses. A side without a writer has no agent to report that.
-    pub(crate) fn trouble(&self) -> Option<String> {
+    pub fn trouble(&self) -> Option<String> {
         let deployment = &self.stored.record;
         let is_subscribed = *self.stage() == Stage::Following || self.stage().is_switching();
         let away = self
@@ -50,7 +56,7 @@ impl Pair {
     }
 
     /// Enters a deployment stage, and sets each side's client access for it.
-    pub(crate) fn enter(&mut self, stage: Stage) {
+    pub fn enter(&mut self, stage: Stage) {
         self.stored.record.scan_ms = 0;
         use Access::{Closed, Open, ReadOnly};
         let accesses = match stage {
@@ -75,13 +81,13 @@ impl Pair {
     }
 
     /// Cancels a blue/green switchover that can still be rolled back, and records why. The green side goes on replicating.
-    pub(crate) fn cancel(&mut self, why: impl Into<String>) {
+    pub fn cancel(&mut self, why: impl Into<String>) {
         self.stored.record.canceled = Some(why.into());
         self.enter(Stage::Following);
     }
 
     /// Why the blue and green databases cannot swap their names in a switchover; none if they can.
-    pub(crate) fn mismatch(&self, view: &View) -> Result<Option<String>, CatalogError> {
+    pub fn mismatch(&self, view: &View) -> Result<Option<String>, CatalogError> {
         let Some((blue, green)) = self.sides() else {
             return Ok(Some(String::from("One of the two sides was deleted.")));
         };
@@ -124,7 +130,7 @@ impl Pair {
 
     /// Adds to `txn` the changes that turn this deployment and its two databases into `next`. They commit only if all three records
     /// are unchanged.
-    pub(crate) fn write(
+    pub fn write(
         &self,
         view: &View,
         owner: &ResourceOwner,

@@ -7,7 +7,8 @@ use crate::clusters::model::{ClusterStatus, ClusterUpgrade, MemberName, MemberOr
 use crate::model::{Instance, MajorUpgrade, Order, Status};
 
 impl Side {
-    pub(crate) fn promote(&mut self) {
+    /// Orders the end of this side's physical replication.
+    pub fn promote(&mut self) {
         match self {
             Side::Instance(it) => it.record.order = Some(Order::Promote),
             Side::Cluster(it) => {
@@ -20,7 +21,8 @@ impl Side {
         }
     }
 
-    pub(crate) fn upgrade(&mut self, target: Target) {
+    /// Gives this side the version, class and parameter groups of `target`, as pending changes.
+    pub fn upgrade(&mut self, target: Target) {
         let version = Some(target.version.clone()).filter(|version| version != self.engine().1);
         match self {
             Side::Instance(Stored { record, .. }) => {

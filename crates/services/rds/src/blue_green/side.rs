@@ -12,10 +12,13 @@ use crate::model::{Access, Desired, Follower, Instance, ParameterGroup, Password
 use crate::parameters::WantedParameters;
 use crate::proxies::Interruption;
 
+/// The blue or the green database of a deployment.
 #[derive(Debug, Clone, PartialEq)]
 #[allow(clippy::large_enum_variant, reason = "both are large")]
-pub(crate) enum Side {
+pub enum Side {
+    /// A DB instance.
     Instance(Stored<Instance>),
+    /// An Aurora cluster.
     Cluster(Stored<Cluster>),
 }
 
@@ -31,12 +34,15 @@ macro_rules! either {
 
 /// The writer of a blue/green deployment's side, while it serves.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Writer {
-    pub(crate) node: NodeId,
+pub struct Writer {
+    /// The node that runs the writer.
+    pub node: NodeId,
     /// The resource id under which the writer's node knows its server.
-    pub(crate) member: String,
-    pub(crate) address: SocketAddr,
-    pub(crate) epoch: Epoch,
+    pub member: String,
+    /// Where the writer's engine listens.
+    pub address: SocketAddr,
+    /// The failover epoch in which it is the writer.
+    pub epoch: Epoch,
 }
 
 impl Side {
@@ -54,16 +60,18 @@ impl Side {
             .filter(|side| either!(side, it => it.record.desired != Desired::Deleted)))
     }
 
-    pub(crate) fn name(&self) -> &str {
+    /// The identifier of the instance or cluster.
+    pub fn name(&self) -> &str {
         either!(self, it => &it.id)
     }
 
-    pub(crate) fn resource_id(&self) -> &str {
+    /// The resource id, which a switchover does not change.
+    pub fn resource_id(&self) -> &str {
         either!(self, it => &it.record.resource_id)
     }
 
     /// The resource type in this database's ARN: `db` or `cluster`.
-    pub(crate) fn kind(&self) -> &'static str {
+    pub fn kind(&self) -> &'static str {
         if matches!(self, Side::Instance(_)) {
             "db"
         } else {
@@ -72,11 +80,12 @@ impl Side {
     }
 
     /// The blue or green database's engine name, its actual engine version, and the version that the API reports.
-    pub(crate) fn engine(&self) -> (&str, &str, &str) {
+    pub fn engine(&self) -> (&str, &str, &str) {
         either!(self, it => (&it.record.settings.engine, &it.record.settings.engine_version, it.record.settings.reported_version()))
     }
 
-    pub(crate) fn master(&self) -> (&str, &PasswordVerifier) {
+    /// The master user's name and password verifier.
+    pub fn master(&self) -> (&str, &PasswordVerifier) {
         either!(self, it => (&it.record.settings.master_username, &it.record.settings.master_verifier))
     }
 
@@ -88,7 +97,8 @@ impl Side {
         either!(self, it => it.record.access = access);
     }
 
-    pub(crate) fn writer(&self) -> Option<Writer> {
+    /// The side's writer, while it serves.
+    pub fn writer(&self) -> Option<Writer> {
         match self {
             Side::Instance(Stored { record, .. }) => {
                 let topology = Some(&record.topology)
@@ -112,19 +122,21 @@ impl Side {
         }
     }
 
-    pub(crate) fn is_replica(&self) -> bool {
+    /// Whether this side still replicates physically from a source.
+    pub fn is_replica(&self) -> bool {
         match self {
             Side::Instance(it) => it.record.source.is_some(),
             Side::Cluster(it) => it.record.replicates.is_some(),
         }
     }
 
-    pub(crate) fn has_standby(&self) -> bool {
+    /// Whether this side is an instance that has or wants a standby.
+    pub fn has_standby(&self) -> bool {
         matches!(self, Side::Instance(it) if it.record.settings.multi_az || it.record.topology.standby().is_some())
     }
 
     /// Whether this blue or green database is available, with no change due or in progress.
-    pub(crate) fn is_settled(&self) -> bool {
+    pub fn is_settled(&self) -> bool {
         match self {
             Side::Instance(Stored { record, .. }) => {
                 record.status == Status::Available
@@ -160,7 +172,7 @@ impl Side {
 
     /// Whether this blue or green database is available with no change pending, and has its standby, replicas and planner
     /// statistics.
-    pub(crate) fn is_complete(&self, view: &View) -> Result<bool, CatalogError> {
+    pub fn is_complete(&self, view: &View) -> Result<bool, CatalogError> {
         let is_ready = match self {
             Side::Instance(Stored { record, .. }) => {
                 !record.was_upgraded && (record.topology.in_sync || !record.settings.multi_az)
@@ -176,7 +188,7 @@ impl Side {
     }
 
     /// An instance's read replicas in this region.
-    pub(crate) fn replicas(&self, view: &View) -> Result<Vec<Stored<Instance>>, CatalogError> {
+    pub fn replicas(&self, view: &View) -> Result<Vec<Stored<Instance>>, CatalogError> {
         let Side::Instance(source) = self else {
             return Ok(Vec::new());
         };
@@ -186,7 +198,7 @@ impl Side {
     }
 
     /// The identifiers of this blue or green database's read replicas, or of its DB instances if it is a cluster.
-    pub(crate) fn parts(&self, view: &View) -> Result<Vec<String>, CatalogError> {
+    pub fn parts(&self, view: &View) -> Result<Vec<String>, CatalogError> {
         Ok(match self {
             Side::Instance(_) => self.replicas(view)?.into_iter().map(|it| it.id).collect(),
             Side::Cluster(it) => it.record.members.keys().cloned().collect(),
@@ -194,7 +206,7 @@ impl Side {
     }
 
     /// Whether this blue or green database has replicas that a switchover would leave behind.
-    pub(crate) fn has_other_followers(&self, view: &View) -> Result<bool, CatalogError> {
+    pub fn has_other_followers(&self, view: &View) -> Result<bool, CatalogError> {
         let replicas = self.replicas(view)?;
         let is_own = |id: &str| {
             id == self.resource_id() || replicas.iter().any(|it| it.record.resource_id == id)
@@ -244,7 +256,8 @@ impl Side {
         Ok(is_in_force)
     }
 
-    pub(crate) fn interruption(&self) -> Interruption {
+    /// The interruption that a switchover causes for this side's proxies.
+    pub fn interruption(&self) -> Interruption {
         match self {
             Side::Instance(it) => Interruption::failover(&it.record),
             Side::Cluster(it) => Interruption::of_members(&it.record, it.record.members.values()),

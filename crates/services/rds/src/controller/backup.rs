@@ -145,7 +145,8 @@ fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
 
 /// Plans the cleanup of snapshots whose instance is deleted. Automated ones are removed, as are initial snapshots of deleted
 /// replicas. A pending snapshot fails, also if its instance does not start: a deletion or a stop may wait for it.
-pub(super) fn plan_orphans(world: &World) -> Vec<Plan> {
+#[must_use]
+pub fn plan_orphans(world: &World) -> Vec<Plan> {
     let is_there = |id: &String| {
         let mut instances = world.instances.iter().map(|stored| &stored.record);
         world.has_instance(id)
@@ -270,26 +271,22 @@ mod tests {
     use quorate_base::UnixMillis;
 
     use super::*;
-    use crate::api::tests::world::World as Region;
-    use crate::controller::plan::plan_instance;
-    use crate::controller::world::tests::poll;
-    use crate::model::{Desired, Status};
+    use crate::test_region::TestRegion;
 
-    async fn carry_out(region: &Region, plans: Vec<Plan>) {
+    async fn carry_out(region: &TestRegion, plans: Vec<Plan>) {
         for plan in plans {
             region.catalog.commit(plan.txn).await.unwrap();
         }
     }
 
-    async fn status(region: &Region, id: &str) -> SnapshotStatus {
+    async fn status(region: &TestRegion, id: &str) -> SnapshotStatus {
         let stored = region.catalog.read::<Snapshot>(id).await.unwrap();
         stored.unwrap().record.status
     }
 
     #[tokio::test]
     async fn snapshots_whose_instance_is_gone_go_or_stay_as_what_they_are() {
-        let region = Region::new().await;
-        region.available("one", "").await;
+        let region = TestRegion::with_instances(&["one"]).await;
         let gone = region.instance("one").await;
         let of = |automated, status, replica: Option<&str>| Snapshot {
             automated,
@@ -307,46 +304,17 @@ mod tests {
             .iter()
             .fold(Txn::new(), |txn, (id, s)| txn.insert(id, s));
         region.catalog.commit(txn).await.unwrap();
-        carry_out(&region, plan_orphans(&poll(&region))).await;
+        carry_out(&region, plan_orphans(&region.poll())).await;
         assert_eq!(status(&region, "seed").await, SnapshotStatus::Deleting);
         assert_eq!(status(&region, "late").await, SnapshotStatus::Creating);
 
         let stored = region.catalog.read::<Instance>("one").await.unwrap();
         let txn = Txn::new().remove(&stored.unwrap());
         region.catalog.commit(txn).await.unwrap();
-        carry_out(&region, plan_orphans(&poll(&region))).await;
+        carry_out(&region, plan_orphans(&region.poll())).await;
         assert_eq!(status(&region, "daily").await, SnapshotStatus::Deleting);
         assert_eq!(status(&region, "kept").await, SnapshotStatus::Available);
         assert_eq!(status(&region, "late").await, SnapshotStatus::Failed);
-        assert!(plan_orphans(&poll(&region)).is_empty());
-    }
-
-    #[tokio::test]
-    async fn an_instance_goes_with_its_last_snapshot_and_stays_without_it() {
-        for (taken, desired, view) in [
-            (
-                SnapshotStatus::Available,
-                Desired::Deleted,
-                Status::Deleting,
-            ),
-            (SnapshotStatus::Failed, Desired::Running, Status::Available),
-        ] {
-            let region = Region::new().await;
-            region.available("one", "").await;
-            let delete = "Action=DeleteDBInstance&DBInstanceIdentifier=one";
-            let delete = format!("{delete}&FinalDBSnapshotIdentifier=last");
-            region.ok(&delete).await;
-            let end = |snapshot: &mut Snapshot| {
-                snapshot.status = taken;
-                true
-            };
-            region.catalog.update("last", end).await.unwrap();
-            let world = poll(&region);
-            let plan = plan_instance(&world, world.instances.iter().next().unwrap());
-            carry_out(&region, plan.into_iter().collect()).await;
-            let instance = region.instance("one").await;
-            assert_eq!((instance.desired, instance.status), (desired, view));
-            assert_eq!(instance.final_snapshot, None);
-        }
+        assert!(plan_orphans(&region.poll()).is_empty());
     }
 }

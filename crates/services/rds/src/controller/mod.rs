@@ -16,15 +16,16 @@ mod run;
 mod second;
 mod storage;
 mod succession;
-#[cfg(test)]
-mod tests;
 mod trial;
 mod upgrade;
 mod upkeep;
 mod world;
 
+pub use backup::plan_orphans;
 pub use config::ControllerConfig;
 pub use key_lock::KeyLockController;
+pub use modify::plan_modification;
+pub use plan::plan_instance;
 pub use run::RdsController;
 pub use upkeep::{ArchivedLog, UpkeepError, remove_old_log, run_snapshot_upkeep};
 pub use world::World;

@@ -17,7 +17,8 @@ use crate::model::{
 };
 
 /// Plans a modification's next step: applying the pending changes, or ordering the restart that they need.
-pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+#[must_use]
+pub fn plan_modification(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let instance = &stored.record;
     if instance.desired != Desired::Running {
         return None;
@@ -288,19 +289,17 @@ fn rename(world: &World, stored: &Stored<Instance>, mut record: Instance, new_id
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::tests::world::World as Region;
-    use crate::controller::world::tests::poll;
+    use crate::test_region::TestRegion;
 
     #[tokio::test]
     async fn a_rename_reboots_for_the_parameters_that_it_waits_for() {
-        let region = Region::new().await;
-        region.available("one", "").await;
+        let region = TestRegion::with_instances(&["one"]).await;
         let rename = |instance: &mut Instance| {
             instance.status = Status::Renaming;
             instance.parameters_applied.pending_reboot = true;
         };
         region.change("one", rename).await;
-        let world = poll(&region);
+        let world = region.poll();
         let plan = plan_modification(&world, world.instances.get("one").unwrap()).unwrap();
         region.catalog.commit(plan.txn).await.unwrap();
         assert_eq!(region.instance("one").await.order, Some(Order::Reboot));
@@ -308,10 +307,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_instance_keeps_its_name_when_the_new_one_is_taken() {
-        let region = Region::new().await;
-        for id in ["one", "two"] {
-            region.available(id, "").await;
-        }
+        let region = TestRegion::with_instances(&["one", "two"]).await;
         // Simulate two concurrent requests for the same name.
         region
             .change("one", |instance| {
@@ -319,7 +315,7 @@ mod tests {
                 instance.pending.apply_now = true;
             })
             .await;
-        let world = poll(&region);
+        let world = region.poll();
         let stored = world.instances.iter().find(|i| i.id == "one").unwrap();
         let plan = plan_modification(&world, stored).unwrap();
         assert_eq!(plan.what, "one: not renamed");

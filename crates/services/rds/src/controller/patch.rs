@@ -80,14 +80,14 @@ fn order_patch(world: &World, stored: &Stored<Instance>, version: String, messag
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::tests::world::World as Region;
-    use crate::controller::world::tests::poll;
+    use crate::test_region::TestRegion;
 
     #[tokio::test]
     async fn an_instance_takes_a_newer_version_in_its_window_alone() {
-        let region = Region::new().await;
-        region.available("one", "&EngineVersion=15.17").await;
-        let mut world = poll(&region);
+        let region = TestRegion::with_instances(&["one"]).await;
+        let older = |one: &mut Instance| one.settings.engine_version = String::from("15.17");
+        region.change("one", older).await;
+        let mut world = region.poll();
         let at = |text| quorate_base::UnixMillis::from_iso8601(text).unwrap();
         let mut one = world.instances.get("one").unwrap().clone();
         one.record.settings.maintenance_window = String::from("sun:05:00-sun:05:30");

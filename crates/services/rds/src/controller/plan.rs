@@ -33,7 +33,8 @@ const HAND_OVER_LAG_MS: u64 = 1_000;
 type EventDraft<'a> = (&'a str, EventCategory);
 
 /// Plans the highest-priority catalog change that a DB instance needs; none if it needs no change.
-pub(crate) fn plan_instance(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+#[must_use]
+pub fn plan_instance(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     if stored.record.desired == Desired::Deleted {
         return plan_removal(world, stored);
     }

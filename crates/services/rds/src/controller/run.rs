@@ -78,22 +78,19 @@ impl Controller for RdsController {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::tests::world::World as Region;
-    use crate::controller::world::tests::poll;
+    use crate::test_region::TestRegion;
 
     #[tokio::test]
     async fn a_change_has_only_its_own_instance_read_and_planned() {
-        let region = Region::new().await;
+        let region = TestRegion::with_instances(&["one", "two"]).await;
         let view = region.catalog.view();
         let delete = |instance: &mut Instance| instance.desired = crate::model::Desired::Deleted;
-        region.available("one", "").await;
-        region.available("two", "").await;
         region.change("one", delete).await;
-        let before = poll(&region);
+        let before = region.poll();
         let seen = view.revision();
         region.change("two", delete).await;
 
-        let after = poll(&region);
+        let after = region.poll();
         assert!(std::ptr::eq(
             before.instances.get("one").unwrap(),
             after.instances.get("one").unwrap()

@@ -136,17 +136,18 @@ fn low(id: &str, allocation: Allocation, data_bytes: u64) -> String {
 #[cfg(test)]
 mod tests {
     use quorate_base::Epoch;
+    use quorate_control::Session;
 
     use super::*;
-    use crate::api::tests::world::World as Region;
     use crate::controller::plan::plan_instance;
-    use crate::controller::world::tests::poll_with;
+    use crate::fixture::{live_session, poll_catalog};
     use crate::model::{DataReport, EngineState, Event, Status, StorageState};
+    use crate::test_region::TestRegion;
 
     const GIB: u64 = 1 << 30;
 
     /// Runs the controller until idle, with this storage report from the primary of instance `one`. Returns the changes made.
-    async fn settle(region: &Region, data: DataReport) -> Vec<String> {
+    async fn settle(region: &TestRegion, data: DataReport) -> Vec<String> {
         let report = MemberReport {
             engine: EngineState::Leading,
             epoch: Epoch::FIRST,
@@ -162,8 +163,11 @@ mod tests {
         let mut done = Vec::new();
         loop {
             let report = serde_json::to_vec(&report).unwrap();
-            let observed = [(key.clone(), report.into())];
-            let world = poll_with(region, "us-east-1a-1", observed.into());
+            let session = Session {
+                observed: [(key.clone(), report.into())].into(),
+                ..live_session('a')
+            };
+            let world = poll_catalog(&region.catalog, vec![session]);
             let stored = world.instances.iter().next().unwrap();
             let plan = plan_storage(&world, stored).or_else(|| {
                 let plan = plan_instance(&world, stored)?;
@@ -185,10 +189,10 @@ mod tests {
 
     #[tokio::test]
     async fn an_instance_of_an_earlier_version_gets_the_storage_that_it_uses() {
-        let region = Region::new().await;
-        region.available("one", "&MaxAllocatedStorage=25").await;
+        let region = TestRegion::with_instances(&["one"]).await;
         region
             .change("one", |instance| {
+                instance.settings.max_allocated_storage_gib = Some(25);
                 instance.storage = StorageState::default();
                 instance.pending.allocated_storage_gib = Some(30);
             })
@@ -213,8 +217,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_full_instance_is_available_when_its_clients_write_again() {
-        let region = Region::new().await;
-        region.available("one", "").await;
+        let region = TestRegion::with_instances(&["one"]).await;
         let status = async || region.instance("one").await.status;
         settle(&region, data(20 * GIB, true)).await;
         assert_eq!(status().await, Status::StorageFull);

@@ -217,14 +217,11 @@ async fn objects_of(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::tests::world::World as Region;
+    use crate::test_region::TestRegion;
 
     #[tokio::test]
     async fn packs_stay_while_another_snapshot_of_their_instance_is_taken() {
-        let region = Region::new().await;
-        for id in ["one", "two"] {
-            region.available(id, "").await;
-        }
+        let region = TestRegion::with_instances(&["one", "two"]).await;
         let of = async |id: &str, status, name: &str| Snapshot {
             status,
             object: Some(SnapshotObject {

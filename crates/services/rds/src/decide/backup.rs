@@ -185,8 +185,8 @@ mod tests {
     use quorate_backup::{LogChain, LogRun};
 
     use super::*;
-    use crate::api::tests::world::World;
     use crate::model::{Settings, SnapshotObject};
+    use crate::test_region::available_instance;
 
     /// The tests' current time: 03:15 UTC on an arbitrary day.
     const NOW: UnixMillis = UnixMillis(20_000 * DAY_MS + 15 * 60_000 + 3 * 3_600_000);
@@ -195,10 +195,8 @@ mod tests {
         UnixMillis(NOW.0 - hours * 3_600_000)
     }
 
-    async fn instance(days: u32, created_at: UnixMillis) -> Instance {
-        let world = World::new().await;
-        world.available("one", "").await;
-        let mut instance = world.instance("one").await;
+    fn instance(days: u32, created_at: UnixMillis) -> Instance {
+        let mut instance = available_instance();
         instance.created_at = created_at;
         instance.settings.backup_retention_days = days;
         instance.settings.backup_window = String::from("03:00-03:30");
@@ -225,10 +223,10 @@ mod tests {
         })
     }
 
-    #[tokio::test]
-    async fn one_is_taken_in_each_window_and_when_a_window_was_missed() {
+    #[test]
+    fn one_is_taken_in_each_window_and_when_a_window_was_missed() {
         use SnapshotStatus::{Available, Creating, Failed};
-        let old = instance(7, ago(100)).await;
+        let old = instance(7, ago(100));
         assert_eq!(decide(&old, &[]).as_deref(), Some("take"));
         assert_eq!(decide(&old, &[(24, Available)]).as_deref(), Some("take"));
         assert_eq!(decide(&old, &[(0, Creating), (24, Available)]), None);
@@ -237,8 +235,8 @@ mod tests {
             None,
             "the next window tries again"
         );
-        assert_eq!(decide(&instance(7, ago(0)).await, &[]), None, "it is new");
-        let mut outside = instance(7, ago(100)).await;
+        assert_eq!(decide(&instance(7, ago(0)), &[]), None, "it is new");
+        let mut outside = instance(7, ago(100));
         outside.settings.backup_window = String::from("09:00-09:30");
         assert_eq!(decide(&outside, &[(24, Available)]), None);
         assert_eq!(
@@ -247,10 +245,10 @@ mod tests {
         );
     }
 
-    #[tokio::test]
-    async fn old_ones_go_but_the_last_that_is_whole() {
+    #[test]
+    fn old_ones_go_but_the_last_that_is_whole() {
         use SnapshotStatus::{Available, Failed};
-        let two_days = instance(2, ago(1_000)).await;
+        let two_days = instance(2, ago(1_000));
         let of = [(1, Available), (30, Available), (50, Available)];
         assert_eq!(decide(&two_days, &of).as_deref(), Some("50"));
         assert_eq!(decide(&two_days, &[(0, Failed), (90, Available)]), None);
@@ -258,7 +256,7 @@ mod tests {
             decide(&two_days, &[(1, Available), (20, Failed)]).as_deref(),
             Some("20")
         );
-        let none = instance(0, ago(1_000)).await;
+        let none = instance(0, ago(1_000));
         assert_eq!(decide(&none, &[(1, Available)]).as_deref(), Some("1"));
         assert_eq!(decide(&none, &[]), None);
     }
@@ -303,9 +301,9 @@ mod tests {
         (log, bases)
     }
 
-    #[tokio::test]
-    async fn a_chain_that_has_ended_stays_until_the_next_one_begins() {
-        let instance = instance(1, ago(0)).await;
+    #[test]
+    fn a_chain_that_has_ended_stays_until_the_next_one_begins() {
+        let instance = instance(1, ago(0));
         let (mut log, bases) = with_log(&instance, 2);
         // No log was archived after the only base snapshot.
         log.chains[0].runs.truncate(1);
@@ -314,9 +312,9 @@ mod tests {
         assert_eq!(decide_backup(&instance, &[(id, second)], &log, NOW), None);
     }
 
-    #[tokio::test]
-    async fn a_log_without_a_base_gets_one_and_what_is_too_old_goes_with_its_log() {
-        let instance = instance(1, ago(0)).await;
+    #[test]
+    fn a_log_without_a_base_gets_one_and_what_is_too_old_goes_with_its_log() {
+        let instance = instance(1, ago(0));
         let (log, bases) = with_log(&instance, 60);
         let borrowed: Vec<_> = bases.iter().map(|(id, s)| (id.as_str(), s)).collect();
         let due = decide_backup(&instance, &[], &log, NOW);

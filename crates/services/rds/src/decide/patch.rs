@@ -37,34 +37,12 @@ pub fn is_patched_now(instance: &Instance, now: UnixMillis) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::tests::world::World;
-    use crate::model::EngineVersion;
+    use crate::fixture::host;
+    use crate::test_region::available_instance;
 
-    fn host(versions: &[&str]) -> Host {
-        let engine = |version: &&str| EngineVersion {
-            engine: String::from("postgres"),
-            version: (*version).to_owned(),
-        };
-        Host {
-            engines: versions.iter().map(engine).collect(),
-            volumes_refused: None,
-            knows_serverless: true,
-            knows_migrations: true,
-            knows_switchovers: true,
-            reads_packs: true,
-            prepares_snapshots: true,
-            describes_engines: true,
-            missing_libraries: Default::default(),
-            without_tokens: Default::default(),
-            without_aurora_tables: Default::default(),
-        }
-    }
-
-    #[tokio::test]
-    async fn the_newest_minor_version_that_all_members_have_is_taken_in_the_window() {
-        let world = World::new().await;
-        world.available("one", "").await;
-        let mut instance = world.instance("one").await;
+    #[test]
+    fn the_newest_minor_version_that_all_members_have_is_taken_in_the_window() {
+        let mut instance = available_instance();
         instance.settings.engine_version = String::from("15.9");
         let newer = |hosts: &[&[&str]]| {
             let hosts: Vec<Host> = hosts.iter().map(|versions| host(versions)).collect();

@@ -1,7 +1,7 @@
 //! Table-driven tests of the decisions about an instance's storage.
 
 use super::*;
-use crate::api::tests::world::World;
+use crate::test_region::available_instance;
 
 const GIB: u64 = 1 << 30;
 const MIB: u64 = 1 << 20;
@@ -20,14 +20,8 @@ fn allocation(gib: u32) -> Allocation {
 }
 
 /// A test DB instance with 20 GiB allocated and this storage state. Storage autoscaling may grow it to `most` GiB.
-async fn instance(most: Option<u32>, storage: StorageState) -> Instance {
-    let world = World::new().await;
-    world.available("one", "").await;
-    let mut instance = world.instance("one").await;
-    assert!(
-        instance.storage.is_limit,
-        "nothing can be wrong with a new one"
-    );
+fn instance(most: Option<u32>, storage: StorageState) -> Instance {
+    let mut instance = available_instance();
     instance.settings.max_allocated_storage_gib = most;
     instance.storage = storage;
     instance
@@ -67,9 +61,9 @@ fn storage_is_used_up_where_aws_stops() {
     }
 }
 
-#[tokio::test]
-async fn a_limit_begins_above_what_an_instance_holds() {
-    let old = instance(Some(30), StorageState::default()).await;
+#[test]
+fn a_limit_begins_above_what_an_instance_holds() {
+    let old = instance(Some(30), StorageState::default());
     assert_eq!(decide(&old, 5 * GIB, 0), Some(StorageStep::Limit(20)));
     assert_eq!(decide(&old, 20 * GIB, 0), Some(StorageStep::Limit(23)));
     assert_eq!(decide(&old, 35 * GIB, 0), Some(StorageStep::Limit(40)));
@@ -90,22 +84,22 @@ async fn a_limit_begins_above_what_an_instance_holds() {
     );
 }
 
-#[tokio::test]
-async fn little_free_is_reported_once_and_comes_to_an_end() {
-    let fresh = instance(None, StorageState::of_new()).await;
+#[test]
+fn little_free_is_reported_once_and_comes_to_an_end() {
+    let fresh = instance(None, StorageState::of_new());
     assert_eq!(decide(&fresh, 17 * GIB, 0), None);
     assert_eq!(decide(&fresh, 18 * GIB, 0), Some(StorageStep::Low));
-    let low = instance(None, low_for(HOUR_MS)).await;
+    let low = instance(None, low_for(HOUR_MS));
     assert_eq!(decide(&low, 18 * GIB, 0), None, "it may not grow");
     assert_eq!(decide(&low, 18 * GIB - 300 * MIB, 0), None);
     assert_eq!(decide(&low, 17 * GIB, 0), Some(StorageStep::Ample));
 }
 
-#[tokio::test]
-async fn storage_grows_after_five_minutes_by_the_greatest_of_three() {
-    let soon = instance(Some(1_000), low_for(299_000)).await;
+#[test]
+fn storage_grows_after_five_minutes_by_the_greatest_of_three() {
+    let soon = instance(Some(1_000), low_for(299_000));
     assert_eq!(decide(&soon, 19 * GIB, 0), None);
-    let mut due = instance(Some(1_000), low_for(300_000)).await;
+    let mut due = instance(Some(1_000), low_for(300_000));
     assert_eq!(decide(&due, 19 * GIB, 0), Some(StorageStep::Grow(30)));
     // 19 GiB used of 20 allocated, plus seven hours of growth at 3 GiB an hour.
     assert_eq!(decide(&due, 19 * GIB, 3 * GIB), Some(StorageStep::Grow(40)));
@@ -118,14 +112,14 @@ async fn storage_grows_after_five_minutes_by_the_greatest_of_three() {
     assert_eq!(decide(&due, 490 * GIB, 0), Some(StorageStep::Grow(550)));
 }
 
-#[tokio::test]
-async fn storage_rests_for_six_hours_after_a_change() {
+#[test]
+fn storage_rests_for_six_hours_after_a_change() {
     for (hours, grows) in [(5, false), (6, true)] {
         let state = StorageState {
             grown_at: Some(ago(hours * HOUR_MS)),
             ..low_for(HOUR_MS)
         };
-        let mut changed = instance(Some(100), state).await;
+        let mut changed = instance(Some(100), state);
         let step = decide(&changed, 19 * GIB, 0);
         assert_eq!(step == Some(StorageStep::Grow(30)), grows, "{step:?}");
         let Some(StorageStep::Refuse(why)) = step else {
@@ -136,8 +130,8 @@ async fn storage_rests_for_six_hours_after_a_change() {
     }
 }
 
-#[tokio::test]
-async fn no_growth_reaches_the_threshold_but_the_last_one() {
+#[test]
+fn no_growth_reaches_the_threshold_but_the_last_one() {
     for (most, to) in [
         (25, None),
         (30, None),
@@ -145,7 +139,7 @@ async fn no_growth_reaches_the_threshold_but_the_last_one() {
         (40, Some(40)),
         (41, Some(30)),
     ] {
-        let due = instance(Some(most), low_for(HOUR_MS)).await;
+        let due = instance(Some(most), low_for(HOUR_MS));
         let grown = match decide(&due, 19 * GIB, 0) {
             Some(StorageStep::Grow(size)) => Some(size),
             Some(StorageStep::Refuse(_)) => None,
@@ -170,13 +164,13 @@ fn the_last_hour_reports_how_much_came() {
     assert_eq!(hour.take(minutes(62), 50), 0, "it has shrunk");
 }
 
-#[tokio::test]
-async fn logs_that_an_earlier_version_kept_do_not_stop_the_writes() {
+#[test]
+fn logs_that_an_earlier_version_kept_do_not_stop_the_writes() {
     let state = StorageState {
         counts_logs: false,
         ..StorageState::of_new()
     };
-    let old = instance(None, state).await;
+    let old = instance(None, state);
     for (table_gib, log_gib, size) in [(10, 1, 20), (10, 15, 29), (20, 1, 20)] {
         let data = DataReport {
             bytes: Some(table_gib * GIB),

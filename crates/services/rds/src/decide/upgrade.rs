@@ -116,7 +116,7 @@ pub fn replicas_behind<'i>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::tests::world::World;
+    use crate::test_region::available_instance;
 
     #[test]
     fn data_is_saved_before_it_is_brought_over() {
@@ -165,19 +165,17 @@ mod tests {
         }
     }
 
-    async fn line() -> (Instance, Instance) {
-        let world = World::new().await;
-        world.available("one", "&EngineVersion=15.18").await;
-        let replica = "Action=CreateDBInstanceReadReplica&SourceDBInstanceIdentifier=one";
-        world
-            .ok(&format!("{replica}&DBInstanceIdentifier=copy"))
-            .await;
-        (world.instance("one").await, world.instance("copy").await)
+    fn line() -> (Instance, Instance) {
+        let replica = Instance {
+            source: Some(String::from("one")),
+            ..available_instance()
+        };
+        (available_instance(), replica)
     }
 
-    #[tokio::test]
-    async fn a_replica_is_upgraded_when_its_source_is_and_stays_when_that_does() {
-        let (mut source, mut replica) = line().await;
+    #[test]
+    fn a_replica_is_upgraded_when_its_source_is_and_stays_when_that_does() {
+        let (mut source, mut replica) = line();
         assert_eq!(decide_replica(&replica, &source), None);
         let to = |group: &str| {
             MajorUpgrade::new(
@@ -232,9 +230,9 @@ mod tests {
         assert_eq!(decide_replica(&replica, &source), None);
     }
 
-    #[tokio::test]
-    async fn a_source_waits_for_replicas_that_could_not_follow_it() {
-        let (_, replica) = line().await;
+    #[test]
+    fn a_source_waits_for_replicas_that_could_not_follow_it() {
+        let (_, replica) = line();
         let of_version = |id: &str, version: &str| {
             let mut record = replica.clone();
             record.settings.engine_version = version.to_owned();

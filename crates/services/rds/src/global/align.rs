@@ -12,10 +12,7 @@ use crate::events::{ResourceOwner, cluster_event};
 use crate::model::{Contact, EventCategory, Follower};
 
 /// This region's cluster in the global cluster with this resource id.
-pub(crate) fn member_of(
-    view: &View,
-    global: &str,
-) -> Result<Option<Stored<Cluster>>, CatalogError> {
+pub fn member_of(view: &View, global: &str) -> Result<Option<Stored<Cluster>>, CatalogError> {
     view.find(|it: &Cluster| it.global.as_ref().is_some_and(|own| own.global == global))
 }
 
@@ -45,7 +42,7 @@ fn promote(cluster: &mut Cluster) {
 }
 
 /// Removes a cluster from its global cluster, and promotes it to a standalone cluster that accepts writes.
-pub(crate) fn leave(cluster: &mut Cluster) {
+pub fn leave(cluster: &mut Cluster) {
     cluster.global = None;
     promote(cluster);
 }
@@ -148,7 +145,7 @@ pub(super) fn align(
 }
 
 /// Replaces this region's copy of a global cluster's record. The local member cluster is updated in the same transaction.
-pub(crate) fn write(
+pub fn write(
     view: &View,
     owner: &ResourceOwner,
     stored: &Stored<GlobalCluster>,

@@ -30,13 +30,17 @@ type Records = BTreeMap<String, GlobalCluster>;
 /// This region's copies of global clusters' records, and its links to other regions.
 #[derive(Clone)]
 pub struct Copies {
-    pub(crate) catalog: Catalog,
-    pub(crate) links: Arc<Links>,
-    pub(crate) owner: ResourceOwner,
+    /// This region's catalog.
+    pub catalog: Catalog,
+    /// The connections to other regions.
+    pub links: Arc<Links>,
+    /// This region and its account.
+    pub owner: ResourceOwner,
 }
 
 impl Copies {
-    pub(crate) fn route(&self, router: &mut Router) {
+    /// Registers the RPC handlers with which other regions exchange and change records.
+    pub fn route(&self, router: &mut Router) {
         let own = self.clone();
         offer(&self.links, router, EXCHANGE, move |_, theirs: Records| {
             let own = own.clone();
@@ -54,7 +58,8 @@ impl Copies {
         );
     }
 
-    pub(crate) async fn ask<A: DeserializeOwned>(
+    /// Calls an RPC method in another region.
+    pub async fn ask<A: DeserializeOwned>(
         &self,
         region: &RegionName,
         method: &'static str,
@@ -119,7 +124,7 @@ impl Copies {
     }
 
     /// Changes a global cluster's record in the primary's (home) region, which owns it. `edit` may run several times.
-    pub(crate) async fn change<E: From<CatalogError>>(
+    pub async fn change<E: From<CatalogError>>(
         &self,
         id: &str,
         edit: impl Fn(&mut GlobalCluster) -> Result<(), E>,

@@ -14,8 +14,8 @@ mod record;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use align::{leave, member_of, write};
+pub use align::{leave, member_of, write};
 pub use controller::GlobalController;
 pub use copies::Copies;
-pub(crate) use rebuild::{begin_rebuild, rebuilt, replace_volume};
+pub use rebuild::{begin_rebuild, rebuilt, replace_volume};
 pub use record::{GlobalCluster, GlobalMember, Transition};

@@ -14,7 +14,7 @@ use crate::model::{Contact, EventCategory, SnapshotStatus, resource_id};
 use crate::proxies::Proxy;
 
 /// Starts rebuilding a secondary on a new volume. `keeps_data` asks for a snapshot of the old volume.
-pub(crate) fn begin_rebuild(
+pub fn begin_rebuild(
     owner: &ResourceOwner,
     global: &GlobalCluster,
     stored: &Stored<Cluster>,
@@ -57,7 +57,7 @@ pub(crate) fn begin_rebuild(
 
 /// The record of a global cluster's secondary with a new, empty volume, which awaits a snapshot of the primary. None unless the
 /// secondary is being rebuilt.
-pub(crate) fn rebuilt(old: &Cluster, now: UnixMillis) -> Option<Cluster> {
+pub fn rebuilt(old: &Cluster, now: UnixMillis) -> Option<Cluster> {
     let mut own = old.global.clone()?;
     let rebuild = own.rebuild.take()?;
     // The page size and the protection group size are zero until they are filled in from the snapshot.
@@ -108,7 +108,7 @@ pub(crate) fn rebuilt(old: &Cluster, now: UnixMillis) -> Option<Cluster> {
 
 /// The transaction that replaces a rebuilt secondary's old volume, or abandons the rebuild so that another begins. None while the
 /// rebuild must wait.
-pub(crate) fn replace_volume(
+pub fn replace_volume(
     view: &View,
     old: &Stored<Cluster>,
     next: &Cluster,

@@ -77,7 +77,7 @@ pub enum Transition {
 
 impl GlobalCluster {
     /// Finds a global cluster by name. If partitioned regions have used one name twice, prefers the one with a member here.
-    pub(crate) fn named(
+    pub fn named(
         view: &View,
         here: &RegionName,
         name: &str,
@@ -123,19 +123,20 @@ impl GlobalCluster {
     }
 
     /// A copy of the global cluster's record with its version incremented, ready to be edited.
-    pub(crate) fn next(&self) -> GlobalCluster {
+    pub fn next(&self) -> GlobalCluster {
         GlobalCluster {
             version: self.version + 1,
             ..self.clone()
         }
     }
 
-    pub(crate) fn announce(&mut self, message: String) {
+    /// Sets the message that each member region emits as an event.
+    pub fn announce(&mut self, message: String) {
         self.news = Some((self.version, message));
     }
 
     /// Makes `to` the primary's (home) region, which owns the record, and returns the former one.
-    pub(crate) fn move_home(&mut self, to: &RegionName) -> RegionName {
+    pub fn move_home(&mut self, to: &RegionName) -> RegionName {
         self.term += 1;
         self.members
             .values_mut()
@@ -143,7 +144,8 @@ impl GlobalCluster {
         std::mem::replace(&mut self.home, to.clone())
     }
 
-    pub(crate) fn hand_over(&mut self, to: &RegionName) {
+    /// Makes `to` the primary region in a switchover, and begins its promotion.
+    pub fn hand_over(&mut self, to: &RegionName) {
         self.transition = Some(Transition::Promoting {
             from: self.move_home(to),
             is_failover: false,
@@ -152,7 +154,7 @@ impl GlobalCluster {
 
     /// Fails over to `to`, which begins a new history of writes. This is the only change that needs no consent of the current
     /// primary's region.
-    pub(crate) fn fail_over(&mut self, to: &RegionName, now: UnixMillis) {
+    pub fn fail_over(&mut self, to: &RegionName, now: UnixMillis) {
         self.history = Lineage {
             since: now.max(UnixMillis(self.history.since.0 + 1)),
             region: to.clone(),

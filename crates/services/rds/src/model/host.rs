@@ -103,7 +103,7 @@ impl Host {
     }
 
     /// The versions of an engine program that the host has.
-    pub(crate) fn versions(&self, program: &str) -> impl Iterator<Item = &str> {
+    pub fn versions(&self, program: &str) -> impl Iterator<Item = &str> {
         let engines = self.engines.iter().filter(move |e| e.engine == program);
         engines.map(|engine| engine.version.as_str())
     }

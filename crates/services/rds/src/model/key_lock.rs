@@ -31,7 +31,7 @@ impl KeyLock {
 
     /// Whether deletion protection applies. It does not while the KMS key is unusable: the resource accepts no modification, so it
     /// could never be deleted.
-    pub(crate) fn keeps_protection(lock: Option<KeyLock>) -> bool {
+    pub fn keeps_protection(lock: Option<KeyLock>) -> bool {
         lock.is_none_or(|lock| !lock.is_final)
     }
 }

@@ -84,7 +84,7 @@ impl Topology {
 impl Instance {
     /// Cancels a pending reboot if the primary has lost commits. A reboot is how users accept that loss, so one requested earlier
     /// must not count.
-    pub(crate) fn drop_reboot_if_behind(&mut self) {
+    pub fn drop_reboot_if_behind(&mut self) {
         if self.topology.is_primary_behind() {
             self.order
                 .take_if(|order| matches!(order, Order::Reboot | Order::RebootWithFailover));

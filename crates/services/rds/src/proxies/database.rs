@@ -54,7 +54,7 @@ impl Database {
     }
 
     /// Looks up the DB instance or cluster with this identifier, which must be in lower case.
-    pub(crate) fn named(
+    pub fn named(
         view: &View,
         name: &str,
         is_cluster: bool,

@@ -86,7 +86,7 @@ impl Interruption {
     }
 
     /// The interruption that a reboot of this instance's primary causes for DB proxies.
-    pub(crate) fn reboot(instance: &Instance) -> Interruption {
+    pub fn reboot(instance: &Instance) -> Interruption {
         let servers = Vec::from_iter(
             instance
                 .topology
@@ -102,7 +102,7 @@ impl Interruption {
 
     /// The interruption that restarting the reader on this node causes for DB proxies; none unless it serves a Multi-AZ DB cluster.
     /// The reader's agent ends the drain with `finish`.
-    pub(crate) fn reader(instance: &Instance, node: &NodeId) -> Option<Interruption> {
+    pub fn reader(instance: &Instance, node: &NodeId) -> Option<Interruption> {
         let member = instance
             .cluster
             .as_ref()

@@ -165,7 +165,7 @@ impl Proxy {
     }
 
     /// The tags of the proxy, of its group or of an endpoint.
-    pub(crate) fn tags_of(&mut self, kind: &str, resource_id: &str) -> Option<&mut Vec<Tag>> {
+    pub fn tags_of(&mut self, kind: &str, resource_id: &str) -> Option<&mut Vec<Tag>> {
         match kind {
             "db-proxy" => (self.resource_id == resource_id).then_some(&mut self.tags),
             "target-group" => {

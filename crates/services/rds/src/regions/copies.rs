@@ -26,7 +26,7 @@ pub(crate) fn folder_of_copies(region: &RegionName) -> String {
 }
 
 /// The initial record of this region's copy of the snapshot `id`, which is in the region `from`.
-pub(crate) fn arriving(
+pub fn arriving(
     here: &ResourceOwner,
     from: &RegionName,
     id: &str,
@@ -47,7 +47,7 @@ pub(crate) fn arriving(
 }
 
 /// The record of a copy that is to be made of a cluster's snapshot, which has this ARN.
-pub(crate) fn cluster_arriving(
+pub fn cluster_arriving(
     here: &RegionName,
     arn: String,
     mut snapshot: ClusterSnapshot,

@@ -12,7 +12,7 @@ use crate::model::{Follower, Instance, LogOffset, Settings, Snapshot};
 
 /// The cross-region RPC that looks up an instance, cluster or snapshot. It takes a [`Wanted`], and returns the record if there is
 /// one.
-pub(crate) const FIND: &str = "rds.find";
+pub const FIND: &str = "rds.find";
 /// The RPC with which a region polls the source instance of its replica or replicated backups. It takes a [`Visit`], and returns
 /// [`News`].
 pub(super) const VISIT: &str = "rds.visit";
@@ -25,19 +25,24 @@ pub(super) const LEAVE: &str = "rds.leave";
 
 /// The record to look up in another region, by its id.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum Wanted {
+pub enum Wanted {
+    /// A DB instance.
     Instance(String),
     /// Look up the cluster with this id, together with its volume's record.
     Cluster(String),
+    /// A DB snapshot.
     Snapshot(String),
+    /// A DB cluster snapshot.
     ClusterSnapshot(String),
 }
 
 /// Another region's instance, with its number of read replicas.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Found {
-    pub(crate) instance: Instance,
-    pub(crate) replicas: usize,
+pub struct Found {
+    /// The instance's record.
+    pub instance: Instance,
+    /// The number of its read replicas.
+    pub replicas: usize,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -87,7 +92,8 @@ pub(super) struct Upstream {
     pub(super) epoch: Epoch,
 }
 
-pub(crate) fn arn_in(region: &RegionName, account: &AccountId, resource: String) -> String {
+/// The ARN of an RDS resource in `region`.
+pub fn arn_in(region: &RegionName, account: &AccountId, resource: String) -> String {
     let service = String::from("rds");
     let region = region.clone();
     let account = account.clone();
@@ -101,7 +107,7 @@ pub(crate) fn arn_in(region: &RegionName, account: &AccountId, resource: String)
 }
 
 /// A source's settings, with defaults in place of the groups, zone and secret that exist only in the source's region.
-pub(crate) fn for_this_region(settings: &Settings) -> Settings {
+pub fn for_this_region(settings: &Settings) -> Settings {
     Settings {
         parameter_group: default_group(&settings.engine, &settings.engine_version),
         subnet_group: String::from("default"),

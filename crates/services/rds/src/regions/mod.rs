@@ -15,9 +15,9 @@ mod sharing;
 mod trust;
 
 pub use copies::MoveManifest;
-pub(crate) use copies::{arriving, cluster_arriving};
+pub use copies::{arriving, cluster_arriving};
 pub use envoy::Envoy;
-pub(crate) use messages::{FIND, Found, Wanted, arn_in, for_this_region};
+pub use messages::{FIND, Found, Wanted, arn_in, for_this_region};
 pub use reception::route;
 pub use relay::Relay;
 pub use sharing::CrossRegionHandlers;

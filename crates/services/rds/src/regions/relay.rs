@@ -43,14 +43,18 @@ type TlsError = Box<dyn std::error::Error + Send + Sync>;
 /// A local port that forwards to the primary of a replica's cross-region source, at one epoch. Its connections end when it is
 /// dropped.
 pub struct Relay {
-    pub(crate) address: SocketAddr,
-    pub(crate) epoch: Epoch,
-    pub(crate) region: RegionName,
+    /// The local address that the replica connects to.
+    pub address: SocketAddr,
+    /// The source's failover epoch.
+    pub epoch: Epoch,
+    /// The source's region.
+    pub region: RegionName,
     _task: JoinSet<()>,
 }
 
 impl Relay {
-    pub(crate) async fn open(
+    /// Listens on a free port of `ip`, and forwards its connections to the source.
+    pub async fn open(
         (issuer, view): (&EngineIssuer, &View),
         ip: IpAddr,
         neighbour: Neighbour,

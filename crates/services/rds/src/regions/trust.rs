@@ -35,13 +35,13 @@ pub struct Trust {
 
 impl Trust {
     /// Creates the key of the region's replication CAs, if there is none.
-    pub(crate) async fn begin(catalog: &Catalog) -> Result<(), CatalogError> {
+    pub async fn begin(catalog: &Catalog) -> Result<(), CatalogError> {
         let fresh = ReplicationAuthority::make_key().expect("the system has random numbers");
         RegionSecret::agree(catalog, SECRET, fresh).await.map(drop)
     }
 
     /// Reads the inputs for the certificates of a DB instance or an Aurora cluster.
-    pub(crate) fn of(view: &View, resource_id: &str) -> Result<Trust, CatalogError> {
+    pub fn of(view: &View, resource_id: &str) -> Result<Trust, CatalogError> {
         let mut name = None;
         let mut replicas = BTreeSet::new();
         view.visit(|id, _, instance: &Instance| {
@@ -86,7 +86,7 @@ impl Trust {
 
     /// Issues an engine's server certificate. Its CA list has the region's root, and the CAs whose replication clients the server
     /// accepts.
-    pub(crate) fn server(
+    pub fn server(
         &self,
         issuer: &EngineIssuer,
         names: Vec<String>,
@@ -109,12 +109,12 @@ impl Trust {
     }
 
     /// Whether the replication client certificate issued under these trust settings is still valid under the `later` ones.
-    pub(crate) fn has_same_client(&self, later: &Trust) -> bool {
+    pub fn has_same_client(&self, later: &Trust) -> bool {
         (&self.key, self.has_earlier_nodes) == (&later.key, later.has_earlier_nodes)
     }
 
     /// Issues the TLS client certificate with which this database's engines connect to a primary for replication.
-    pub(crate) fn client(&self, issuer: &EngineIssuer) -> io::Result<IssuedCertificate> {
+    pub fn client(&self, issuer: &EngineIssuer) -> io::Result<IssuedCertificate> {
         let issued = match self.key.as_ref().filter(|_| !self.has_earlier_nodes) {
             Some(key) => ReplicationAuthority::of(key, &self.resource_id)
                 .and_then(|own| own.client(REPLICATION_ROLE, issuer)),

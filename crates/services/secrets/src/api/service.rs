@@ -94,6 +94,8 @@ impl SecretsService {
     }
 }
 
+quorate_wire::into_service!(SecretsService);
+
 impl Api for SecretsService {
     const SIGNING_NAME: &'static str = "secretsmanager";
     const TARGET: Option<&'static str> = Some("secretsmanager.");

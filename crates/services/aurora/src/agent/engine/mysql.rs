@@ -19,10 +19,10 @@ use quorate_mysql::{
     server_id, stand_alone,
 };
 use quorate_mysql::{LOWER_CASE, apply_rest, note_disabled_events, record_table_case};
-use quorate_rds::agent::{StepError, listen_address};
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
 use quorate_rds::offerings::{Program, aurora_version};
+use quorate_rds_agent::{StepError, listen_address};
 use quorate_region::EngineIssuer;
 use tokio::time::Instant;
 

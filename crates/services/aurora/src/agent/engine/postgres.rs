@@ -15,9 +15,9 @@ use quorate_postgres::{
     PostgresUpgradeTool, RunningPostgres, Upstream, bootstrap, keep_up, log_since_checkpoint,
     raise_to, renew_roles, slots,
 };
-use quorate_rds::agent::{StepError, application_name, listen_address};
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
+use quorate_rds_agent::{StepError, application_name, listen_address};
 use quorate_volume::FORMAT_2;
 
 use super::functions::AURORA_FUNCTIONS;

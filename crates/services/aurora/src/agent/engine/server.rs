@@ -10,10 +10,10 @@ use quorate_engines::{
     EngineError, EngineProcess, Limits, MemberPaths, SqlServer, StopMode, UpgradeTool,
 };
 use quorate_postgres::Upstream;
-use quorate_rds::agent::{StepError, TakenVersion};
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
 use quorate_rds::offerings::Program;
+use quorate_rds_agent::{StepError, TakenVersion};
 
 use super::mysql::Mysql;
 use super::postgres::Postgres;

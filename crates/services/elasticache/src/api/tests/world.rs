@@ -11,7 +11,7 @@ use quorate_base::AccountId;
 use quorate_control::{Catalog, Endpoint, EndpointAddress, EndpointPorts, Stored, Txn};
 use quorate_wire::service::{Call, Service};
 
-use crate::api::{ElastiCacheRegion, ElastiCacheService};
+use crate::api::{ElastiCacheRegion, elasticache_service};
 use crate::model::{Cache, Engine, EngineVersion, Host, MemberState, Status};
 
 pub(crate) const GROUP: &str = "Action=CreateReplicationGroup&Version=2015-02-02&CacheNodeType=cache.t3.micro\
@@ -88,7 +88,7 @@ impl Reply {
 
 /// The test fixture: the ElastiCache service and its in-memory catalog.
 pub(crate) struct World {
-    service: ElastiCacheService,
+    service: Arc<dyn Service>,
     pub(crate) catalog: Catalog,
 }
 
@@ -135,7 +135,7 @@ impl World {
             cluster_mode,
         };
         World {
-            service: ElastiCacheService::new([region]),
+            service: elasticache_service(vec![region]),
             catalog,
         }
     }

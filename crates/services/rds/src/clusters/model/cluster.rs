@@ -180,13 +180,13 @@ impl Cluster {
     }
 
     /// Requests that all of the cluster's engines stop.
-    pub(crate) fn stop(&mut self) {
+    pub fn stop(&mut self) {
         (self.desired, self.status) = (Desired::Stopped, ClusterStatus::Stopping);
         self.set_members(Status::Stopping);
     }
 
     /// Requests that all of the cluster's engines start.
-    pub(crate) fn start(&mut self) {
+    pub fn start(&mut self) {
         (self.desired, self.status) = (Desired::Running, ClusterStatus::Starting);
         self.set_members(Status::Starting);
     }

@@ -109,7 +109,7 @@ pub enum MemberOrder {
 
 impl ClusterMember {
     /// A replacement for this member, with the same settings and endpoint, a new resource id, and no node yet.
-    pub(crate) fn unplaced(&self, now: UnixMillis) -> ClusterMember {
+    pub fn unplaced(&self, now: UnixMillis) -> ClusterMember {
         ClusterMember {
             resource_id: crate::model::resource_id("db"),
             created_at: now,

@@ -1,0 +1,469 @@
+//! Archives the local primary's WAL or binlog. The log written since the last poll becomes one file of the archive.
+//!
+//! Invariants
+//! - An archiver run claims the backup in the catalog before it stores anything; from then on no file of an earlier run counts.
+//! - A file counts once the catalog says so, after it was stored; the next one follows it without a gap.
+//! - An engine retains a bounded amount of log for the archive. If archiving fails for long, the chain ends, and the reason is
+//!   recorded.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::task::JoinHandle;
+
+use quorate_archive::{Archive, ArchiveError};
+use quorate_backup::{
+    ArchivedFile, LogRun, PIECE_BYTES_MAX, PieceError, PieceHeader, Slice, write_piece,
+};
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Txn, next_tick, retry};
+use quorate_engines::{EngineError, LogPart, Logged};
+use quorate_rds::decide::backup::automated_of;
+use quorate_rds::events::instance_event;
+use quorate_rds::model::{
+    Archiver, EventCategory, Instance, InstanceBackup, LogOffset, LogPlace, Snapshot, resource_id,
+};
+
+use crate::assignment::Assignment;
+use crate::engine::Server;
+use crate::host::AgentHost;
+use crate::member::Member;
+
+/// The polling interval for new log.
+const POLL_EVERY: Duration = Duration::from_secs(5);
+/// The backoff after archiving the WAL or binlog has failed.
+const PAUSE: Duration = Duration::from_secs(10);
+/// The delay before a new log chain begins after a gap, so that a persistent fault does not create a flood of chains.
+const PAUSE_AFTER_GAP: Duration = Duration::from_secs(1);
+/// How long an engine's end waits for its last log to be archived.
+const LAST_POLL_MAX: Duration = Duration::from_secs(10);
+/// The most log files in one archive folder. Retention deletes whole folders.
+const FOLDER_FILES_MAX: u64 = 512;
+/// The archiving lag at which the unarchived log is given up.
+const BEHIND_BYTES_MAX: u64 = 1 << 30;
+
+/// The archiving of one engine's log. Ends when it is dropped.
+pub(crate) struct Archiving {
+    task: JoinHandle<()>,
+    /// Cuts the pause between two polls short.
+    hurry: Arc<Notify>,
+}
+
+impl Drop for Archiving {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+enum ArchiverError {
+    #[error(transparent)]
+    Engine(#[from] EngineError),
+    #[error(transparent)]
+    Archive(#[from] ArchiveError),
+    #[error(transparent)]
+    Catalog(#[from] CatalogError),
+    #[error(transparent)]
+    Piece(#[from] PieceError),
+    #[error("another engine is the primary")]
+    Overruled,
+    #[error("the archived log has a gap")]
+    ChainEnded,
+    #[error("the attempt ended: {0}")]
+    Ended(#[from] tokio::task::JoinError),
+}
+
+impl ArchiverError {
+    /// Whether this error means that the next part of the WAL or binlog is no longer available.
+    fn is_gap(&self) -> bool {
+        matches!(
+            self,
+            ArchiverError::Piece(PieceError::Gone(_))
+                | ArchiverError::Engine(
+                    EngineError::LogGap { .. } | EngineError::Unexpected { .. }
+                )
+        )
+    }
+}
+
+/// Whether an instance's log is archived.
+pub(crate) fn is_archived(instance: &Instance) -> bool {
+    instance.settings.backup_retention_days > 0
+}
+
+struct Run {
+    host: Arc<AgentHost>,
+    archive: Archive,
+    resource_id: String,
+    source: LogSource,
+    scratch: PathBuf,
+    archiver: Archiver,
+    /// The sequence number of the current archive folder. The next field numbers the next log file.
+    folders: u64,
+    number: u64,
+    /// When the current archive folder was started.
+    folder_since: UnixMillis,
+    offset: LogOffset,
+    /// The WAL or binlog position up to which the log is archived.
+    at: LogPlace,
+    /// Every commit acknowledged before this time is archived. None until the first log file is stored.
+    until: Option<UnixMillis>,
+    /// The token from `SqlServer::ended` when the log was last archived. While it is unchanged, no transaction has ended, so no new
+    /// commit needs archiving.
+    ended: String,
+}
+
+/// A primary's WAL or binlog, as the archiver reads it.
+#[derive(Clone)]
+struct LogSource {
+    server: Server,
+    /// The id of the on-disk copy of the database that the engine runs on.
+    copy: String,
+}
+
+impl Member {
+    /// The time before which all of the instance's log is archived; none if its log is not being archived.
+    pub(crate) fn archived_until(&self) -> Result<Option<UnixMillis>, CatalogError> {
+        let chains = self
+            .backup()?
+            .map(|backup| backup.record.chains)
+            .unwrap_or_default();
+        Ok(quorate_backup::open_chain(&chains).map(|chain| chain.until))
+    }
+
+    /// Waits a while until all commits so far are archived, before a stop or a deletion that keeps the backups.
+    pub(crate) async fn archive_rest(&self) -> Result<(), CatalogError> {
+        let archiving = self.engine.as_ref().and_then(|it| it.archiving.as_ref());
+        let Some(archiving) = archiving else {
+            return Ok(());
+        };
+        let (now, began) = (UnixMillis::now(), tokio::time::Instant::now());
+        archiving.hurry.notify_one();
+        while self.archived_until()?.is_some_and(|until| until < now) {
+            if began.elapsed() > LAST_POLL_MAX || archiving.task.is_finished() {
+                tracing::warn!(resource = %self.resource_id, "an engine ends before its last log is archived");
+                break;
+            }
+            tokio::time::sleep(LAST_POLL_MAX / 200).await;
+        }
+        Ok(())
+    }
+
+    /// Keeps the primary's log archiver running, if its instance has backups.
+    pub(crate) fn keep_archiving(&mut self, assignment: &Assignment) -> Result<(), EngineError> {
+        let archive = self
+            .host
+            .archive
+            .clone()
+            .filter(|_| is_archived(assignment.instance()));
+        let copy = assignment.instance().copy_name(&self.host.config.node);
+        let epoch = assignment.instance().topology.epoch;
+        let scratch = self.paths.root().join("log-piece");
+        let host = self.host.clone();
+        let own_id = self.resource_id.clone();
+        let Some(engine) = self.engine.as_mut() else {
+            return Ok(());
+        };
+        let (Some(archive), Some(copy)) = (archive, copy) else {
+            engine.archiving = None;
+            return Ok(());
+        };
+        if engine
+            .archiving
+            .as_ref()
+            .is_some_and(|it| !it.task.is_finished())
+        {
+            return Ok(());
+        }
+        let source = LogSource {
+            server: engine.server.clone(),
+            copy,
+        };
+        let upgraded = assignment.instance().topology.upgraded;
+        let hurry = Arc::new(Notify::new());
+        let hurried = hurry.clone();
+        let task = tokio::spawn(async move {
+            loop {
+                let run = resource_id("run");
+                let archiver = Archiver { epoch, run };
+                let taken_on =
+                    |backup: &InstanceBackup| backup.since_upgrade(upgraded).taken_on(&archiver);
+                let run = match write(&host, &own_id, taken_on).await {
+                    Ok(backup) => {
+                        let at = (own_id.as_str(), scratch.as_path());
+                        Run::begin(&host, &archive, at, &source, archiver, backup).await
+                    }
+                    Err(e) => Err(e),
+                };
+                let ended = match run {
+                    Ok(mut run) => run.go_on(&hurried).await,
+                    Err(e) => Err(e),
+                };
+                match ended {
+                    Err(ArchiverError::Overruled) => return,
+                    // Start the next log chain at once, to keep the gap in the PITR window short.
+                    Err(ArchiverError::ChainEnded) => continue,
+                    Err(error) => {
+                        tracing::warn!(resource = %own_id, %error, "the log is not archived")
+                    }
+                    Ok(never) => match never {},
+                }
+                tokio::time::sleep(PAUSE).await;
+            }
+        });
+        engine.archiving = Some(Archiving { task, hurry });
+        Ok(())
+    }
+}
+
+impl Run {
+    /// Resumes log archiving from the position in `backup`, which this archiver has claimed. Without one, begins a new gapless log
+    /// chain.
+    async fn begin(
+        host: &Arc<AgentHost>,
+        archive: &Archive,
+        (resource_id, scratch): (&str, &std::path::Path),
+        source: &LogSource,
+        archiver: Archiver,
+        backup: InstanceBackup,
+    ) -> Result<Run, ArchiverError> {
+        let goes_on = quorate_backup::open_chain(&backup.chains).and(backup.end.clone());
+        let begins = goes_on.is_none();
+        let at = match goes_on {
+            Some(at) => at,
+            None => source.server.mark(&source.copy).await?.0,
+        };
+        let at = at.anew();
+        let mut run = Run {
+            host: host.clone(),
+            archive: archive.clone(),
+            resource_id: resource_id.to_owned(),
+            source: source.clone(),
+            scratch: scratch.to_owned(),
+            archiver,
+            folders: 0,
+            number: 0,
+            folder_since: UnixMillis::now(),
+            offset: backup.next_offset(UnixMillis::now()),
+            at,
+            until: quorate_backup::open_chain(&backup.chains).map(|chain| chain.until),
+            ended: String::new(),
+        };
+        if begins {
+            // Start the chain of archived log with an empty file, to test the archive. If even that cannot be stored, the engine
+            // retains no WAL or binlog for archiving.
+            run.source.server.release_archived(&run.at).await?;
+            let nothing = Logged {
+                parts: Vec::new(),
+                end: run.at.clone(),
+                left_at: None,
+            };
+            let now = UnixMillis::now();
+            run.store(nothing, None, now).await?;
+        }
+        tracing::info!(resource = %run.resource_id, begins, "the log is archived");
+        Ok(run)
+    }
+
+    async fn go_on(&mut self, hurry: &Notify) -> Result<!, ArchiverError> {
+        loop {
+            let before = self.offset;
+            let polled = self.poll().await;
+            if let Err(error) = &polled
+                && (error.is_gap() || self.is_behind().await?)
+            {
+                self.end_chain(&error.to_string()).await?;
+                tokio::time::sleep(PAUSE_AFTER_GAP).await;
+                return Err(ArchiverError::ChainEnded);
+            }
+            polled?;
+            // Archivers of idle instances poll at the same instant, so that their catalog writes share an fsync. Busy ones stay
+            // spread out.
+            let is_idle = self.offset == before;
+            tokio::select! {
+                () = next_tick(POLL_EVERY), if is_idle => {}
+                () = tokio::time::sleep(POLL_EVERY), if !is_idle => {}
+                () = hurry.notified() => {}
+            }
+        }
+    }
+
+    /// Records a gap in the archived log, which ends the current log chain, and notifies the instance's users.
+    async fn end_chain(&self, why: &str) -> Result<(), ArchiverError> {
+        tracing::warn!(resource = %self.resource_id, why, "the archived log has a gap from here on");
+        self.update_record(|backup| quorate_backup::end_chain(&mut backup.chains, why))
+            .await?;
+        let Some(assignment) = Assignment::at(&self.host.catalog, &self.resource_id)? else {
+            return Ok(());
+        };
+        let message = format!(
+            "The archived log has a gap ({why}). Times from now until the next automated snapshot cannot be restored"
+        );
+        let now = UnixMillis::now();
+        let owner = &self.host.config.owner;
+        let (id, event) =
+            instance_event(now, owner, assignment.id(), &message, EventCategory::Backup);
+        self.host
+            .catalog
+            .commit(Txn::new().put(&id, &event))
+            .await?;
+        Ok(())
+    }
+
+    /// Archives the WAL or binlog written since the last poll.
+    async fn poll(&mut self) -> Result<(), ArchiverError> {
+        let now = UnixMillis::now();
+        let ended = self.source.server.ended(&self.source.copy).await?;
+        if ended == self.ended {
+            self.update_record(|backup| quorate_backup::stand_idle(&mut backup.chains, now))
+                .await?;
+            self.until = Some(now);
+            return Ok(());
+        }
+        let (end, ended) = self.source.server.mark(&self.source.copy).await?;
+        loop {
+            if self.number == FOLDER_FILES_MAX || (self.number > 0 && self.has_later_base()?) {
+                (self.folders, self.number) = (self.folders + 1, 0);
+                self.folder_since = UnixMillis::now();
+                self.at = self.at.clone().anew();
+            }
+            let next = self
+                .source
+                .server
+                .log_between(&self.at, &end, PIECE_BYTES_MAX)
+                .await?;
+            let is_all = next.end == end;
+            let until = if is_all { now } else { UnixMillis(0) };
+            self.store(next, is_all.then_some(now), until).await?;
+            if is_all {
+                break;
+            }
+        }
+        self.source.server.release_archived(&end).await?;
+        self.ended = ended;
+        Ok(())
+    }
+
+    /// Whether an automated snapshot was ordered since the current archive folder was started. A restore reads a log folder from
+    /// its first file, and a restore from that snapshot should not depend on older log.
+    fn has_later_base(&self) -> Result<bool, CatalogError> {
+        let snapshots = self.host.catalog.view().table::<Snapshot>()?;
+        let own = automated_of(snapshots.indexed(&self.resource_id), &self.resource_id);
+        Ok(own
+            .iter()
+            .any(|(_, snapshot)| snapshot.created_at > self.folder_since))
+    }
+
+    /// Uploads a range of the WAL or binlog to the archive as one file, and records that file in the catalog.
+    async fn store(
+        &mut self,
+        what: Logged<LogPlace>,
+        marked_at: Option<UnixMillis>,
+        until: UnixMillis,
+    ) -> Result<(), ArchiverError> {
+        let bytes: u64 = what.parts.iter().map(|part| part.bytes).sum();
+        let file = ArchivedFile {
+            folder: format!(
+                "{}/log/{}-{}",
+                InstanceBackup::folder(&self.resource_id),
+                self.archiver.run,
+                self.folders
+            ),
+            number: self.number,
+            after: self.offset,
+            end: LogOffset(self.offset.0 + bytes),
+            until,
+            groups: 1,
+        };
+        let scratch = self.scratch.clone();
+        let paths: Vec<PathBuf> = what.parts.iter().map(|part| part.path.clone()).collect();
+        let slice = |part: &LogPart| Slice {
+            file: part.name.clone(),
+            at: part.at,
+            bytes: part.bytes,
+        };
+        let header = PieceHeader {
+            of: self.resource_id.clone(),
+            number: file.number,
+            marked_at,
+            follows: self.until,
+            left_at: what.left_at,
+            slices: what.parts.iter().map(slice).collect(),
+        };
+        tokio::task::spawn_blocking(move || write_piece(&scratch, &header, &paths)).await??;
+        let run = LogRun {
+            folder: file.folder.clone(),
+            after: file.after,
+            end: file.end,
+            files: 0,
+        };
+        let stored = self
+            .archive
+            .store_file(&run.file(file.number).parse()?, &self.scratch)
+            .await;
+        // The next log file gets a fresh scratch file; a leftover only costs disk space.
+        fs::remove_file(&self.scratch).map_err(EngineError::io("remove a piece of the log"))?;
+        match stored {
+            // If the object exists, the reply to an earlier upload was lost: no other archiver uses the name.
+            Ok(_) | Err(ArchiveError::AlreadyThere { .. }) => {}
+            Err(e) => return Err(e.into()),
+        }
+        let now = UnixMillis::now();
+        self.update_record(|backup| backup.add(&file, &what.end, now))
+            .await?;
+        self.number += 1;
+        self.until = self.until.max(Some(until));
+        self.offset = file.end;
+        self.at = what.end;
+        Ok(())
+    }
+
+    /// Whether the archiving backlog is so large that the unarchived log must be given up.
+    async fn is_behind(&self) -> Result<bool, ArchiverError> {
+        let (end, _) = self.source.server.mark(&self.source.copy).await?;
+        let is_behind = self.source.server.unarchived_bytes(&self.at, &end)? > BEHIND_BYTES_MAX;
+        if is_behind {
+            self.source.server.release_archived(&end).await?;
+        }
+        Ok(is_behind)
+    }
+
+    /// Applies `change` to the backup's record. Fails once another archiver has taken the backup over.
+    async fn update_record(
+        &self,
+        change: impl Fn(&mut InstanceBackup) -> bool,
+    ) -> Result<(), ArchiverError> {
+        let changed = |backup: &InstanceBackup| backup.changed(&self.archiver, &change);
+        write(&self.host, &self.resource_id, changed)
+            .await
+            .map(drop)
+    }
+}
+
+/// Applies `change` to an instance's backup record, creating it if there is none.
+async fn write(
+    host: &AgentHost,
+    resource_id: &str,
+    change: impl Fn(&InstanceBackup) -> Option<InstanceBackup>,
+) -> Result<InstanceBackup, ArchiverError> {
+    let written = retry(|| async {
+        let stored = host.catalog.read::<InstanceBackup>(resource_id).await?;
+        let present = stored
+            .as_ref()
+            .map(|stored| stored.record.clone())
+            .unwrap_or_default();
+        let Some(next) = change(&present) else {
+            return Ok(None);
+        };
+        let txn = match &stored {
+            Some(stored) => Txn::new().replace(stored, &next),
+            None => Txn::new().insert(resource_id, &next),
+        };
+        host.catalog.commit(txn).await?;
+        Ok::<_, CatalogError>(Some(next))
+    });
+    written.await?.ok_or(ArchiverError::Overruled)
+}

@@ -1,0 +1,416 @@
+//! Implements the RDS agent's engine traits for PostgreSQL.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use quorate_backup::LogRun;
+use quorate_control::Progress;
+use quorate_engines::trial::TrialBench;
+use quorate_engines::{
+    Checksums, Comparison, DataState, EngineAccount, EngineError, LogPlace, MemberPaths,
+    SettingInfo, UpgradeTool, WalPlace,
+};
+use quorate_integrity::{BadPage, ExtentCheck, LogScan, PageFormat, PostgresPages};
+use quorate_postgres::{
+    PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, check_data, describe_postgres,
+    renew_roles, scan_wal, waits_from_start,
+};
+use quorate_rds::decide::member::{MemberFacts, UpstreamFacts};
+use quorate_rds::model::{LogOffset, MajorUpgrade, RestoreLog, Snapshot};
+
+use crate::assignment::Assignment;
+use crate::driver::StepError;
+use crate::engine::{InstanceEngine, InstanceServer};
+use crate::host::AgentHost;
+use crate::laid_log::Layout;
+use crate::log_check::{LogEnd, read_log};
+use crate::member::{Engine, Member};
+use crate::postgres::leader::keep_slots;
+use crate::postgres::snapshot::PostgresSource;
+use crate::snapshot::{SnapshotError, is_last_attempt};
+use crate::starts::{START_TIMEOUT, Start};
+use crate::taking::{Source, Wanted};
+
+pub(crate) struct Postgres;
+
+#[async_trait]
+impl InstanceEngine for Postgres {
+    fn holds_data(&self, member: &Member) -> Result<bool, EngineError> {
+        Ok(member.paths.data_state() == DataState::Whole)
+    }
+
+    fn data_bytes(
+        &self,
+        paths: &MemberPaths,
+        _account: &EngineAccount,
+    ) -> Result<u64, EngineError> {
+        paths.data_bytes()
+    }
+
+    async fn describe(
+        &self,
+        host: &AgentHost,
+        bench: &TrialBench,
+        version: &str,
+    ) -> Result<Vec<SettingInfo>, String> {
+        let found = host.postgres(version).map_err(|error| error.to_string())?;
+        describe_postgres(bench, &found.install)
+            .await
+            .map_err(|error| error.to_string())
+    }
+
+    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+        Ok(member.tools(assignment)?.initdb().await?)
+    }
+
+    async fn waits_from_start(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<bool, StepError> {
+        let host = member
+            .host
+            .postgres_now(&assignment.instance().settings.engine_version)
+            .await?;
+        Ok(waits_from_start(host.install.version()))
+    }
+
+    async fn scan_log(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<Option<LogScan>, StepError> {
+        let control = member.tools(assignment)?.controldata().await?;
+        let data = member.paths.data();
+        read_log(move || scan_wal(&data, &control, control.redo)).await
+    }
+
+    async fn lacks_received_log(&self, _member: &Member) -> Result<bool, StepError> {
+        Ok(false)
+    }
+
+    async fn record_checkpoint(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        recorded: Option<u64>,
+    ) -> Result<Option<u64>, StepError> {
+        member.record_extent(assignment, recorded).await
+    }
+
+    async fn lost_files(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        check: ExtentCheck,
+    ) -> Result<Vec<BadPage>, StepError> {
+        member.lost_since_checkpoint(assignment, check).await
+    }
+
+    fn major_version_of(&self, data: &Path) -> Result<Option<String>, EngineError> {
+        match std::fs::read_to_string(data.join("PG_VERSION")) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+            read => Ok(Some(
+                read.map_err(EngineError::io("read PG_VERSION"))?
+                    .trim()
+                    .to_owned(),
+            )),
+        }
+    }
+
+    async fn mend_log(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        archived: &[LogRun<LogOffset>],
+        from: u64,
+    ) -> Result<bool, StepError> {
+        member.mend_wal(assignment, archived, from).await
+    }
+
+    async fn page_format(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<Option<&'static dyn PageFormat>, StepError> {
+        let control = member.tools(assignment)?.controldata().await?;
+        Ok(control.has_checksums.then_some(&PostgresPages))
+    }
+
+    async fn lost_pages(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        only: Option<&[PathBuf]>,
+        bytes_per_s: u64,
+    ) -> Result<Vec<BadPage>, StepError> {
+        let (data, control) = (
+            member.paths.data(),
+            member.tools(assignment)?.controldata().await?,
+        );
+        let mut lost = Vec::from_iter(
+            read_log(move || quorate_postgres::damaged_history(&data, &control)).await?,
+        );
+        if lost.is_empty() {
+            lost = member
+                .lost_since_checkpoint(assignment, ExtentCheck::Pages)
+                .await?;
+        }
+        lost.retain(|bad| only.is_none_or(|only| only.contains(&bad.file)));
+        if lost.is_empty() {
+            lost = member.compare_pages(assignment, only, bytes_per_s).await?;
+        }
+        Ok(lost)
+    }
+
+    async fn prepare_scrub(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError> {
+        // A checkpoint would end the record that shows a lost file.
+        if member
+            .lost_since_checkpoint(assignment, ExtentCheck::Pages)
+            .await?
+            .is_empty()
+        {
+            member
+                .host
+                .postgres_server(&member.resource_id)?
+                .checkpoint()
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn log_end(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        scan: Option<LogScan>,
+    ) -> Result<Option<LogEnd>, StepError> {
+        Ok(match scan {
+            Some(scan) => Some(LogEnd(scan.end)),
+            None => wal_end(member, assignment)
+                .await?
+                .map(|end| LogEnd(end.position.0)),
+        })
+    }
+
+    async fn ends_before(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        scan: Option<LogScan>,
+        archived: &LogPlace,
+    ) -> Result<bool, StepError> {
+        let LogPlace::Postgres(archived) = archived else {
+            return Ok(false);
+        };
+        let end = wal_end(member, assignment).await?;
+        Ok(scan.is_some_and(|scan| scan.end < archived.position.0)
+            || end.is_some_and(|end| {
+                (end.timeline, end.position) < (archived.timeline, archived.position)
+            }))
+    }
+
+    async fn launch(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        start: &Start,
+        without: &BTreeSet<String>,
+    ) -> Result<Engine, StepError> {
+        member.launch_postgres(assignment, start, without).await
+    }
+
+    async fn copy(
+        &self,
+        member: &mut Member,
+        assignment: &Assignment,
+        from: &UpstreamFacts,
+    ) -> Result<Progress, StepError> {
+        member.copy_from(assignment, from).await
+    }
+
+    async fn realign(
+        &self,
+        member: &mut Member,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+        to: &UpstreamFacts,
+    ) -> Result<(), StepError> {
+        member.rewind_to(assignment, facts, to).await
+    }
+
+    async fn watch_unstarted(
+        &self,
+        member: &mut Member,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+    ) -> Result<Progress, StepError> {
+        member.watch_stream(assignment, facts, false).await
+    }
+
+    async fn prepare_copy(
+        &self,
+        _member: &Member,
+        _assignment: &Assignment,
+        _place: &MemberPaths,
+    ) -> Result<(), StepError> {
+        // A copy of PostgreSQL's data needs no prepare step: the server recovers when it starts.
+        Ok(())
+    }
+
+    async fn replay(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        place: &MemberPaths,
+        log: &RestoreLog,
+        sums: Option<&mut Checksums>,
+    ) -> Result<(), StepError> {
+        let folder = place.data().join("pg_wal");
+        let laid = member
+            .lay_log(assignment, place, log, Layout::Wal(&folder))
+            .await?;
+        let (server, config, control) = member.aside_postgres(assignment, place).await?;
+        // If no transaction follows the restore target, recover to the end of the WAL.
+        let to = log.to.filter(|_| laid.goes_beyond);
+        let is_marked = !member.restores_replica(assignment)?;
+        Ok(match sums {
+            Some(sums) => server.replay_to_checksums(config, &control, sums).await,
+            None => server.replay(config, &control, to, is_marked).await,
+        }?)
+    }
+
+    async fn drop_unapplied(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        place: &MemberPaths,
+    ) -> Result<(), StepError> {
+        member.prepare_place(place)?;
+        let (server, config, control) = member.aside_postgres(assignment, place).await?;
+        Ok(server.replay_to_end_of_backup(config, &control).await?)
+    }
+
+    async fn scan_through(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+        place: &MemberPaths,
+        sums: &Checksums,
+    ) -> Result<Comparison, StepError> {
+        member.prepare_place(place)?;
+        let (server, config, _) = member.aside_postgres(assignment, place).await?;
+        let running = server.start(config, None, START_TIMEOUT).await?;
+        // Compare the checksums first, because the integrity check changes the data.
+        let comparison = running.compare(sums).await?;
+        check_data(&running).await?;
+        running.process().kill().await;
+        Ok(comparison)
+    }
+}
+
+#[async_trait]
+impl InstanceServer for RunningPostgres {
+    async fn make_accounts(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError> {
+        member.make_roles(assignment, self).await
+    }
+
+    async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+        let version = member.postgres(assignment)?.install.version();
+        Ok(renew_roles(
+            self,
+            version,
+            &assignment.instance().settings.master_username,
+        )
+        .await?)
+    }
+
+    async fn admit_followers(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError> {
+        // Write a checkpoint on the new primary, because its followers' rewinds need one.
+        self.checkpoint().await?;
+        keep_slots(&*self.admin().await?, &member.wanted_slots(assignment)).await
+    }
+
+    async fn lead_round(
+        self: Arc<Self>,
+        member: &mut Member,
+        assignment: &Assignment,
+    ) -> Result<Progress, StepError> {
+        member.keep_postgres(assignment, &self).await
+    }
+
+    async fn follow_round(
+        self: Arc<Self>,
+        member: &mut Member,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+    ) -> Result<Progress, StepError> {
+        member
+            .supervise_postgres_follower(assignment, facts, &self)
+            .await
+    }
+
+    async fn take_over(
+        &self,
+        member: &mut Member,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+    ) -> Result<(), StepError> {
+        member.promote_postgres(assignment, facts, self).await
+    }
+
+    fn streams_snapshot(
+        &self,
+        _member: &Member,
+        snapshot: &Snapshot,
+    ) -> Result<bool, SnapshotError> {
+        Ok(!is_last_attempt(snapshot))
+    }
+
+    async fn snapshot_source(
+        self: Arc<Self>,
+        member: &Member,
+        assignment: &Assignment,
+        wanted: Wanted<'_>,
+    ) -> Result<Box<dyn Source>, SnapshotError> {
+        Ok(Box::new(
+            PostgresSource::new(member, assignment, &self, wanted).await?,
+        ))
+    }
+
+    fn upgrade_tool(
+        self: Arc<Self>,
+        member: &Member,
+        assignment: &Assignment,
+        wanted: &MajorUpgrade,
+        place: &MemberPaths,
+    ) -> Result<Arc<dyn UpgradeTool>, StepError> {
+        let old = member.postgres(assignment)?;
+        let new = member.host.postgres(&wanted.to)?;
+        Ok(Arc::new(PostgresUpgradeTool {
+            tool: PostgresUpgrade::new(old, new, member.paths.clone(), place.clone()),
+            later: member.later_postgres(assignment.instance(), wanted, place)?,
+            server: self,
+        }))
+    }
+}
+
+async fn wal_end(member: &Member, assignment: &Assignment) -> Result<Option<WalPlace>, StepError> {
+    let control = member.tools(assignment)?.controldata().await?;
+    let data = member.paths.data();
+    read_log(move || quorate_postgres::wal_end(&data, &control)).await
+}

@@ -1,0 +1,133 @@
+//! Supplies a PostgreSQL instance's data for a DB snapshot: a base backup of its standby or primary.
+
+use std::fs::File;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use async_trait::async_trait;
+use quorate_backup::ReadAhead;
+use quorate_base::UnixMillis;
+use quorate_engines::{BackupPipe, EngineError, WalPosition, image};
+use quorate_postgres::{
+    PostgresTools, ReplicationPeer, RunningPostgres, Upstream, replication_peers,
+};
+use quorate_rds::model::{LogPlace, SnapshotObject};
+use quorate_rds::packs::Packing;
+use tokio::task::spawn_blocking;
+
+use crate::assignment::Assignment;
+use crate::member::Member;
+use crate::settings::application_name;
+use crate::snapshot::{SnapshotError, not_set_up};
+use crate::taking::{Attempt, Format, PACKED, Source, Taken, Wanted};
+
+pub(super) struct PostgresSource {
+    tools: PostgresTools,
+    upstream: Upstream,
+    /// The primary's data folder, whose size is reported.
+    data: PathBuf,
+    /// The pipe through which the base backup streams, with its read end; none if the backup is staged in a file.
+    pipe: Option<(BackupPipe, File)>,
+}
+
+impl PostgresSource {
+    pub(super) async fn new(
+        member: &Member,
+        assignment: &Assignment,
+        server: &RunningPostgres,
+        wanted: Wanted<'_>,
+    ) -> Result<PostgresSource, SnapshotError> {
+        let standby = match wanted.snapshot.failures {
+            0 if !wanted.is_last => {
+                copied_standby(member, assignment, server, wanted.archived).await?
+            }
+            _ => None,
+        };
+        let listen = match standby {
+            Some(address) => {
+                tracing::info!(instance = %assignment.id(), %address, "the standby is copied for a snapshot");
+                address
+            }
+            None => server.config().await.listen,
+        };
+        let upstream = Upstream {
+            host: listen.ip().to_string(),
+            port: listen.port(),
+            application_name: String::from("quorate_snapshot"),
+            ..member.no_upstream()
+        };
+        let host = member.postgres(assignment).map_err(not_set_up)?;
+        let pipe = wanted
+            .streams
+            .then(|| BackupPipe::open(wanted.place.root(), &member.host.account));
+        Ok(PostgresSource {
+            tools: PostgresTools::new(host, wanted.place.clone()),
+            upstream,
+            data: member.paths.data(),
+            pipe: pipe.transpose()?,
+        })
+    }
+}
+
+#[async_trait]
+impl Source for PostgresSource {
+    async fn take(self: Box<Self>, attempt: &Attempt) -> Result<Taken, SnapshotError> {
+        let object = attempt.take_postgres(*self).await?;
+        Ok(Taken { object, wait: None })
+    }
+}
+
+impl Attempt {
+    async fn take_postgres(&self, source: PostgresSource) -> Result<SnapshotObject, SnapshotError> {
+        let PostgresSource {
+            tools,
+            upstream,
+            data,
+            pipe,
+        } = source;
+        if let Some((pipe, stream)) = pipe {
+            let copied = async {
+                tools.streamed_backup(&upstream, pipe).await?;
+                Ok(UnixMillis::now())
+            };
+            return self
+                .store_packs(copied, move |packer| {
+                    packer.add_tar(ReadAhead::new(stream)?)
+                })
+                .await;
+        }
+        let file = self.place.root().join(PACKED);
+        tools.packed_backup(&upstream, &file).await?;
+        let complete_at = UnixMillis::now();
+        if let Format::OneObject = self.format {
+            let data_bytes = spawn_blocking(move || image::bytes_below(&data)).await?;
+            return self.store_file(data_bytes, complete_at).await;
+        }
+        let fill = move |packer: &mut Packing| packer.add_tar(image::open_tar(&file)?);
+        self.store_packs(async { Ok(complete_at) }, fill).await
+    }
+}
+
+/// The standby to back up instead of the busy primary. It must have applied all archived WAL, because later WAL is replayed on
+/// top of the backup.
+async fn copied_standby(
+    member: &Member,
+    assignment: &Assignment,
+    server: &RunningPostgres,
+    archived: Option<&LogPlace>,
+) -> Result<Option<SocketAddr>, EngineError> {
+    let topology = &assignment.instance().topology;
+    let standby = topology.standby().filter(|_| topology.in_sync);
+    let Some((node, Some(address))) = standby.map(|(node, it)| (node, it.address)) else {
+        return Ok(None);
+    };
+    let archived = match archived {
+        Some(LogPlace::Postgres(place)) => place.position,
+        _ => WalPosition::default(),
+    };
+    let peers = replication_peers(&*server.admin().await?).await?;
+    let name = application_name(node);
+    let has_applied =
+        |peer: &ReplicationPeer| peer.application_name == name && peer.replay >= Some(archived);
+    Ok((peers.iter().any(has_applied) && member.seems_intact_on(node).await).then_some(address))
+}

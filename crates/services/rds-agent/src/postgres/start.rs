@@ -1,0 +1,84 @@
+//! Starts the PostgreSQL server of an instance's member.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_postgres::{PostgresHost, PostgresServer, PostgresTools};
+use quorate_rds::parameters::host_memory_bytes;
+
+use crate::assignment::Assignment;
+use crate::driver::StepError;
+use crate::fence::deadline;
+use crate::leader::keep_up_if_it_can;
+use crate::member::{Engine, Member};
+use crate::starts::{START_TIMEOUT, Start, limits};
+use crate::versions::TakenVersion;
+
+impl Member {
+    pub(crate) async fn launch_postgres(
+        &self,
+        assignment: &Assignment,
+        start: &Start,
+        without: &BTreeSet<String>,
+    ) -> Result<Engine, StepError> {
+        let instance = assignment.instance();
+        // The digest covers the requested parameters, so that omitted ones are not retried.
+        let digest = assignment.wanted()?.digest();
+        let mut wanted = assignment.wanted_without(without)?;
+        wanted.fit_to_host(host_memory_bytes(), assignment.group.as_ref());
+        let leads = start.upstream.is_none();
+        let control = self.tools(assignment)?.controldata().await?;
+        wanted.raise_to(&match leads {
+            true => control.floors_of_primary(&self.paths),
+            false => control.floors,
+        });
+        let mut config = self.configuration(
+            instance,
+            &wanted,
+            start.listen,
+            start.upstream.clone(),
+            start.waits_for.clone(),
+        );
+        self.data.restrict(&mut config.parameters);
+        let recorded = &instance.settings.engine_version;
+        let host = self.host.postgres_now(recorded).await?;
+        let version = TakenVersion::new(recorded, &host.install.version().to_string());
+        let server = PostgresServer::new(host, self.paths.clone(), limits(instance));
+        let lease = &self.host.lease;
+        let until = start.fenced.then(|| deadline(*lease.watch().borrow()));
+        let running = server.launch(config, until).await?;
+        let server = Arc::new(running);
+        let mut engine = Engine::new(
+            server,
+            leads,
+            digest,
+            version,
+            &instance.settings.class,
+            start.fenced,
+            self,
+        );
+        engine.reads_only = self.data.reads_only();
+        if let Err(e) = engine.server.wait_ready(START_TIMEOUT).await {
+            engine.server.process().kill().await;
+            return Err(e.into());
+        }
+        // Update the engine's internal SQL objects at every start: the C library may have changed, also after a stop or a minor
+        // upgrade.
+        if leads && instance.credentials_applied.is_some() {
+            keep_up_if_it_can(engine.server.as_ref(), assignment).await;
+        }
+        Ok(engine)
+    }
+
+    pub(crate) fn postgres(&self, assignment: &Assignment) -> Result<PostgresHost, StepError> {
+        self.host
+            .postgres(&assignment.instance().settings.engine_version)
+    }
+
+    pub(crate) fn tools(&self, assignment: &Assignment) -> Result<PostgresTools, StepError> {
+        Ok(PostgresTools::new(
+            self.postgres(assignment)?,
+            self.paths.clone(),
+        ))
+    }
+}

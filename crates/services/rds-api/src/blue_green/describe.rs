@@ -1,0 +1,167 @@
+//! `DescribeBlueGreenDeployments`, and a deployment's XML element.
+
+use quorate_rds::blue_green::{Deployment, Pair, Stage};
+use quorate_wire::page::PageRequest;
+use quorate_wire::tags::tag_list;
+use quorate_wire::xml::Element;
+
+use crate::filter::Filters;
+use crate::{Context, RdsError, Reply, Result};
+
+pub(super) const IDENTIFIER: &str = "BlueGreenDeploymentIdentifier";
+
+pub(super) async fn find(context: &Context<'_>, id: &str) -> Result<Pair> {
+    let stored = context
+        .read(&id.to_ascii_lowercase())
+        .await?
+        .ok_or_else(|| RdsError::DeploymentNotFound(id.to_owned()))?;
+    Ok(Pair::read(context.catalog().view(), stored)?)
+}
+
+pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+    let filters = Filters::read(
+        &context.params,
+        &[
+            "blue-green-deployment-identifier",
+            "blue-green-deployment-name",
+            "source",
+            "target",
+        ],
+    )?;
+    let all = match context.params.text(IDENTIFIER) {
+        Some(id) => vec![find(context, id).await?.stored],
+        None => context.list::<Deployment>().await?,
+    };
+    let mut found = Vec::new();
+    for stored in all {
+        let pair = Pair::read(context.catalog().view(), stored)?;
+        let [source, target] = arns(context, &pair);
+        let passes = filters.pass(|filter, value| match filter {
+            "source" => source == value,
+            "target" => target == value,
+            "blue-green-deployment-name" => pair.stored.record.name == value,
+            _ => pair.stored.id == value,
+        });
+        if passes {
+            found.push((pair.stored.id.clone(), element(context, "member", &pair)?));
+        }
+    }
+    Ok(PageRequest::read(&context.params)?
+        .cut(found, |(id, _)| id.clone())
+        .into_result("BlueGreenDeployments", |(_, element)| element))
+}
+
+pub(super) fn reply(context: &Context<'_>, pair: &Pair) -> Reply {
+    Ok(vec![element(context, "BlueGreenDeployment", pair)?])
+}
+
+fn arns(context: &Context<'_>, pair: &Pair) -> [String; 2] {
+    [
+        (&pair.blue, &pair.stored.record.blue),
+        (&pair.green, &pair.stored.record.green),
+    ]
+    .map(|(side, state)| {
+        side.as_ref()
+            .map_or_else(|| state.arn.clone(), |it| context.arn(it.kind(), it.name()))
+    })
+}
+
+/// A blue/green deployment's `Status` and `StatusDetails`, from the agents' last reports.
+pub fn status(deployment: &Deployment) -> (&'static str, Option<String>) {
+    status_with(deployment, deployment.reported_trouble())
+}
+
+fn status_with(deployment: &Deployment, trouble: Option<String>) -> (&'static str, Option<String>) {
+    match &deployment.stage {
+        Stage::Following if deployment.canceled.is_some() => {
+            let mut sentences =
+                Vec::from_iter(deployment.canceled.clone().into_iter().chain(trouble));
+            sentences.dedup();
+            ("SWITCHOVER_FAILED", Some(sentences.join(" ")))
+        }
+        Stage::Following if trouble.is_some() => ("INVALID_CONFIGURATION", trouble),
+        Stage::Following => ("AVAILABLE", None),
+        Stage::Comparing(_) | Stage::Closed(..) | Stage::Opening => {
+            ("SWITCHOVER_IN_PROGRESS", trouble)
+        }
+        Stage::Completed => (
+            "SWITCHOVER_COMPLETED",
+            Some(String::from("Switchover completed")),
+        ),
+        Stage::Invalid(why) => ("INVALID_CONFIGURATION", Some(why.clone())),
+        Stage::Deleting => (
+            "DELETING",
+            trouble.or_else(|| {
+                Some(String::from(
+                    "Both sides must be running to end their replication.",
+                ))
+            }),
+        ),
+        _ => ("PROVISIONING", trouble),
+    }
+}
+
+fn tasks(deployment: &Deployment) -> Element {
+    let done = match deployment.stage {
+        Stage::Publishing | Stage::Copying(_) | Stage::Detaching(_) => 0,
+        Stage::Upgrading => 1,
+        Stage::Subscribing => 2,
+        _ => 3,
+    };
+    let names = [
+        "CREATING_READ_REPLICA_OF_SOURCE",
+        "DB_ENGINE_VERSION_UPGRADE",
+        "CREATING_TOPOLOGY_OF_SOURCE",
+    ];
+    Element::list("Tasks", names.into_iter().enumerate(), |(at, name)| {
+        let status = match deployment.stage {
+            Stage::Invalid(_) => "FAILED",
+            _ if at < done => "COMPLETED",
+            _ if at == done => "IN_PROGRESS",
+            _ => "PENDING",
+        };
+        Element::new("member")
+            .field("Name", name)
+            .field("Status", status)
+    })
+}
+
+fn element(context: &Context<'_>, tag: &'static str, pair: &Pair) -> Result<Element> {
+    let deployment = &pair.stored.record;
+    let ((status, details), [source, target]) =
+        (status_with(deployment, pair.trouble()), arns(context, pair));
+    let mut members = vec![[source.clone(), target.clone()]];
+    if let Some((blue, green)) = pair.sides() {
+        for name in blue
+            .parts(context.catalog().view())?
+            .into_iter()
+            .filter(|name| name != green.name())
+        {
+            let successor = name
+                .rsplit_once("-old")
+                .filter(|_| deployment.stage == Stage::Completed)
+                .map_or_else(|| deployment.green_name(&name), |(name, _)| name.to_owned());
+            members.push([name, successor].map(|name| context.arn("db", &name)));
+        }
+    }
+    Ok(Element::new(tag)
+        .field(IDENTIFIER, &pair.stored.id)
+        .field("BlueGreenDeploymentName", &deployment.name)
+        .field("Source", source)
+        .field("Target", target)
+        .with(Element::list(
+            "SwitchoverDetails",
+            members,
+            |[source, target]| {
+                Element::new("member")
+                    .field("SourceMember", source)
+                    .field("TargetMember", target)
+                    .field("Status", status)
+            },
+        ))
+        .with(tasks(deployment))
+        .field("Status", status)
+        .field_if("StatusDetails", details)
+        .field("CreateTime", deployment.created_at)
+        .with(tag_list(&deployment.tags)))
+}

@@ -1,0 +1,99 @@
+//! `SwitchoverBlueGreenDeployment` and `DeleteBlueGreenDeployment`.
+
+use quorate_base::UnixMillis;
+use quorate_control::{Txn, retry};
+use quorate_rds::blue_green::{Pair, Side, Stage};
+use quorate_rds::model::{Desired, Status};
+
+use super::describe::{IDENTIFIER, find, reply, status};
+use crate::clusters::cluster;
+use crate::{Context, RdsError, Reply, Result, instance, invalid};
+
+fn refuse<T>(why: impl Into<String>) -> Result<T> {
+    Err(RdsError::InvalidDeploymentState(why.into()))
+}
+
+/// Changes the request's deployment. `edit` returns a transaction with any changes of other records.
+async fn change(context: &Context<'_>, edit: impl Fn(&mut Pair) -> Result<Txn> + Sync) -> Reply {
+    retry(|| async {
+        let pair = find(context, context.params.required(IDENTIFIER)?).await?;
+        let mut next = pair.clone();
+        let txn = edit(&mut next)?;
+        context
+            .commit(pair.write(context.catalog().view(), &context.owner(), txn, &next)?)
+            .await?;
+        reply(context, &next)
+    })
+    .await
+}
+
+pub(crate) async fn switch_over(context: &Context<'_>) -> Reply {
+    let seconds @ 30..=3_600 = context.params.integer("SwitchoverTimeout")?.unwrap_or(300) else {
+        return invalid("SwitchoverTimeout must be between 30 and 3600 seconds.");
+    };
+    change(context, |pair| {
+        let view = context.catalog().view();
+        let Some((blue, green)) = pair.sides().filter(|_| *pair.stage() == Stage::Following) else {
+            return refuse(format!(
+                "The blue/green deployment is {}, and cannot be switched over.",
+                status(&pair.stored.record).0
+            ));
+        };
+        if !blue.is_settled() || !green.is_complete(view)? {
+            return refuse(
+                "Both sides must be available, and the green side's standby must be in sync.",
+            );
+        }
+        pair.trouble()
+            .or(pair.mismatch(view)?)
+            .map_or(Ok(()), refuse)?;
+        pair.stored.record.canceled = None;
+        pair.enter(Stage::Comparing(UnixMillis(
+            UnixMillis::now().0 + seconds.unsigned_abs() * 1_000,
+        )));
+        Ok(Txn::new())
+    })
+    .await
+}
+
+pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+    let deletes_target = context.params.flag("DeleteTarget")?;
+    change(context, |pair| {
+        if pair.stage().is_switching() || *pair.stage() == Stage::Deleting {
+            return refuse(format!("The blue/green deployment is {}, and cannot be deleted.", status(&pair.stored.record).0));
+        }
+        if deletes_target && *pair.stage() == Stage::Completed {
+            return refuse("DeleteTarget cannot be specified after the switchover: the green side is in production.");
+        }
+        pair.enter(Stage::Deleting);
+        pair.green.as_mut().filter(|_| deletes_target).map_or(Ok(Txn::new()), |green| delete_green(context, green))
+    }).await
+}
+
+fn delete_green(context: &Context<'_>, green: &mut Side) -> Result<Txn> {
+    let view = context.catalog().view();
+    if green.has_other_followers(view)? {
+        return refuse("The green side has replicas of its own. Delete or promote them first.");
+    }
+    let mut replicas = green.replicas(view)?;
+    match green {
+        Side::Cluster(stored) => stored.record = cluster::deleted(stored, true, None, true)?,
+        Side::Instance(primary) => {
+            for stored in replicas
+                .iter_mut()
+                .chain([primary])
+                .filter(|it| it.record.desired != Desired::Deleted)
+            {
+                instance::check_deletion(stored, true, None)?;
+                (
+                    stored.record.desired,
+                    stored.record.status,
+                    stored.record.order,
+                ) = (Desired::Deleted, Status::Deleting, None);
+            }
+        }
+    }
+    Ok(replicas
+        .iter()
+        .fold(Txn::new(), |txn, it| txn.replace(it, &it.record)))
+}

@@ -1,0 +1,31 @@
+//! `DescribeCertificates`: the region has one certificate authority.
+
+use quorate_wire::page::PageRequest;
+use quorate_wire::xml::Element;
+
+use crate::filter::Filters;
+use crate::{Context, RdsError, Reply};
+
+/// The reported expiry date of the region's CA. The certificate itself determines its real validity.
+pub(crate) const VALID_TILL: &str = "2061-01-01T00:00:00.000Z";
+
+/// `DescribeCertificates`.
+pub(crate) fn describe(context: &Context<'_>) -> Reply {
+    let page = PageRequest::read(&context.params)?;
+    Filters::read(&context.params, &[])?;
+    let own = &context.region.ca_identifier;
+    if let Some(requested) = context.params.text("CertificateIdentifier")
+        && requested != own
+    {
+        return Err(RdsError::CertificateNotFound(requested.to_owned()));
+    }
+    let page = page.cut(vec![own], |name| (*name).clone());
+    Ok(page.into_result("Certificates", |name| {
+        Element::new("Certificate")
+            .field("CertificateIdentifier", name)
+            .field("CertificateType", "CA")
+            .field("CertificateArn", context.arn("cert", name))
+            .field("CustomerOverride", false)
+            .field("ValidTill", VALID_TILL)
+    }))
+}

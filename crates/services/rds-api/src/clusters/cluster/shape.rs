@@ -1,0 +1,178 @@
+//! The `DBCluster` element, complete as SDKs, the command line and Terraform read it.
+
+use std::collections::BTreeSet;
+
+use quorate_base::NodeId;
+use quorate_control::Stored;
+use quorate_rds::clusters::model::{Cluster, ClusterSettings, ClusterStatus, ClusterUpgrade};
+use quorate_rds::clusters::records::{custom_endpoint_id, reader_endpoint_id, writer_endpoint_id};
+use quorate_rds::model::Follower;
+use quorate_wire::tags::tag_list;
+use quorate_wire::xml::Element;
+
+use crate::attachments::{self, Owner};
+use crate::clusters::restore::replicas_of;
+use crate::clusters::serverless;
+use crate::instance::shape::HOSTED_ZONE_ID;
+use crate::master_secret::with_secret;
+use crate::members::AURORA_CLUSTERS;
+use crate::parameter_group::member_status;
+use crate::{Context, recorded};
+
+/// The storage type that AWS omits from responses.
+const STORAGE_TYPE_OMITTED: &str = "aurora";
+
+/// The `DBCluster` XML element for the response to an action that changes the cluster. It does not list the cluster's read
+/// replicas.
+pub(crate) fn db_cluster(context: &Context<'_>, id: &str, cluster: &Cluster) -> Element {
+    db_cluster_among(context, id, cluster, &[], &[])
+}
+
+/// A cluster's XML element, with its replicas and its source's current identifier looked up in `all`.
+pub(super) fn db_cluster_among(
+    context: &Context<'_>,
+    id: &str,
+    cluster: &Cluster,
+    all: &[Stored<Cluster>],
+    followers: &[Stored<Follower>],
+) -> Element {
+    let cluster = &cluster.as_restored();
+    let element = Element::new("DBCluster")
+        .field("DBClusterIdentifier", id)
+        .field("DbClusterResourceId", cluster.public_id())
+        .field("DBClusterArn", context.arn("cluster", id))
+        .field("Status", cluster.reported_status())
+        .field("ClusterCreateTime", cluster.created_at);
+    let restore = cluster.restore.as_ref();
+    let percent = restore.map(|r| r.attempt.as_ref().map_or(0, |attempt| attempt.percent));
+    let element = element
+        .field_if("PercentProgress", percent)
+        .field_if("CloneGroupId", cluster.clone_group.as_ref());
+    let element = with_replication(element, context, cluster, all, followers);
+    let element = with_settings(element, &cluster.settings);
+    let is_changing = cluster.status == ClusterStatus::ResettingMasterCredentials;
+    let secret = cluster.settings.master_secret.as_ref();
+    let element = with_secret(element, context, secret, is_changing);
+    let element = with_endpoints(element, context, id, cluster);
+    let element = with_members(element, context, cluster);
+    let element = element
+        .with_all(pending_values(cluster))
+        .with(tag_list(&cluster.tags));
+    with_fixed(element)
+}
+
+fn with_settings(element: Element, settings: &ClusterSettings) -> Element {
+    let storage_type = Some(&settings.storage_type).filter(|kind| *kind != STORAGE_TYPE_OMITTED);
+    element
+        .with_all(AURORA_CLUSTERS.fields(settings))
+        .with_all(attachments::fields(Owner::Cluster, &settings.recorded))
+        .with_all(recorded::lists(
+            &settings.recorded,
+            &settings.security_groups,
+        ))
+        .with(Element::texts(
+            "AvailabilityZones",
+            "AvailabilityZone",
+            &settings.zones,
+        ))
+        // Aurora's storage grows by itself: AWS always tells 1.
+        .field("AllocatedStorage", 1)
+        .field_if("StorageType", storage_type)
+        .with_all(settings.scaling.map(serverless::shape))
+}
+
+fn with_endpoints(element: Element, context: &Context<'_>, id: &str, cluster: &Cluster) -> Element {
+    let endpoints = &cluster.endpoints;
+    let port = cluster.endpoints.writer.port;
+    let writer = context.host(&writer_endpoint_id(id), endpoints.writer);
+    let reader = context.address(&reader_endpoint_id(id), endpoints.reader, port);
+    let custom = endpoints.custom.iter();
+    let custom = custom.map(|(name, it)| context.address(&custom_endpoint_id(name), it.at, port));
+    element
+        .field("Endpoint", writer)
+        .field("Port", port)
+        .field("ReaderEndpoint", reader)
+        .with(Element::texts("CustomEndpoints", "member", custom))
+        .field("HostedZoneId", HOSTED_ZONE_ID)
+}
+
+fn with_replication(
+    element: Element,
+    context: &Context<'_>,
+    cluster: &Cluster,
+    all: &[Stored<Cluster>],
+    followers: &[Stored<Follower>],
+) -> Element {
+    let arn = |name: &str| {
+        if name.starts_with("arn:") {
+            name.to_owned()
+        } else {
+            context.arn("cluster", name)
+        }
+    };
+    let source = cluster.replicates.as_ref().map(|source| {
+        let now = all
+            .iter()
+            .find(|other| other.record.resource_id == source.resource_id);
+        arn(now.map_or(&source.id, |now| &now.id))
+    });
+    let replicas = replicas_of(cluster, all, followers).map(arn);
+    let replicas = Element::texts("ReadReplicaIdentifiers", "ReadReplicaIdentifier", replicas);
+    element
+        // Omit `ReplicationSourceIdentifier` for a global cluster's secondary. Terraform would otherwise promote that cluster.
+        .field_if(
+            "ReplicationSourceIdentifier",
+            source.filter(|_| cluster.global.is_none()),
+        )
+        .field_if(
+            "GlobalClusterIdentifier",
+            cluster.global.as_ref().map(|own| &own.name),
+        )
+        .with(replicas)
+}
+
+fn with_members(element: Element, context: &Context<'_>, cluster: &Cluster) -> Element {
+    let nodes = cluster.members.values().filter_map(|m| m.node.as_ref());
+    let zones: BTreeSet<_> = nodes.map(NodeId::zone).collect();
+    element
+        .field("MultiAZ", zones.len() > 1)
+        .with(Element::list(
+            "DBClusterMembers",
+            &cluster.members,
+            |(id, member)| {
+                let applied = member_status(context, cluster, member);
+                Element::new("DBClusterMember")
+                    .field("DBInstanceIdentifier", id)
+                    .field("IsClusterWriter", cluster.is_writer(id))
+                    .field("DBClusterParameterGroupStatus", applied)
+                    .field("PromotionTier", member.promotion_tier)
+            },
+        ))
+}
+
+fn pending_values(cluster: &Cluster) -> Option<Element> {
+    let pending = &cluster.pending;
+    let upgrade = pending
+        .upgrade
+        .as_ref()
+        .or(cluster.upgrades.present.as_ref());
+    let version =
+        upgrade.map(|ClusterUpgrade { major, .. }| major.reported.as_ref().unwrap_or(&major.to));
+    let version = version.or(pending.minor_version.as_ref());
+    let password = pending.master_verifier.as_ref().map(|_| "****");
+    (!pending.is_empty() || version.is_some()).then(|| {
+        Element::new("PendingModifiedValues")
+            .field_if("EngineVersion", version)
+            .field_if("DBClusterIdentifier", pending.new_id.as_ref())
+            .field_if("MasterUserPassword", password)
+            .with_all(AURORA_CLUSTERS.pending_fields(pending))
+    })
+}
+
+/// Adds the fields of the `DBCluster` element that have the same value for every cluster.
+pub(crate) fn with_fixed(element: Element) -> Element {
+    element
+        .field("CrossAccountClone", false)
+        .field("LocalWriteForwardingStatus", "disabled")
+        .with(Element::new("DomainMemberships"))
+}

@@ -1,0 +1,106 @@
+//! `ModifyDBInstance` and `RebootDBInstance` of a member.
+
+use quorate_control::{Txn, retry};
+use quorate_rds::clusters::model::{MemberName, MemberOrder};
+use quorate_rds::model::{Instance, Status};
+use quorate_rds::offerings::matches_version;
+use quorate_wire::query::Params;
+
+use crate::clusters::member::create::{check_like_cluster, require_running};
+use crate::clusters::member::read::{Found, change, find, write};
+use crate::instance::create::{hold_parameter_group, parameter_group_for};
+use crate::instance::{Fleet, window};
+use crate::members::AURORA_INSTANCES;
+use crate::{Context, RdsError, Reply, Result, identifier, recorded, refused};
+
+/// Handles `ModifyDBInstance` for an instance of an Aurora cluster.
+pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+    let params = &context.params;
+    let new_id = identifier::other_id(params, "NewDBInstanceIdentifier")?;
+    let apply_now = params.flag("ApplyImmediately")?;
+    retry(|| async {
+        let fleet = Fleet::read(context).await?;
+        let found = find(context, &fleet)?;
+        let settings = &found.cluster.record.settings;
+        let engine = &settings.engine;
+        let version = &settings.engine_version;
+        require_version(params, version)?;
+        require_available(&found)?;
+        check_like_cluster(params, found.cluster)?;
+        let mut member = found.member.clone();
+        let mut txn = Txn::new();
+        if let Some(name) = params.text("DBParameterGroupName") {
+            member.parameter_group = parameter_group_for(context, name, engine, version).await?;
+            txn = hold_parameter_group(context, txn, &member.parameter_group).await?;
+        }
+        let window = params.text_or("PreferredMaintenanceWindow", &member.maintenance_window);
+        (_, member.maintenance_window) = window::checked(&settings.backup_window, window)?;
+        let mut pending = member.pending.clone();
+        AURORA_INSTANCES.modify(&context.request, &mut member, &mut pending)?;
+        recorded::change(context, engine, &mut member.recorded)?;
+        if new_id.is_some() {
+            // Requesting the current identifier cancels a pending rename.
+            pending.new_id = new_id.clone().filter(|id| id != found.id);
+        }
+        if let Some(id) = &pending.new_id
+            && pending.new_id != member.pending.new_id
+        {
+            if fleet.is_taken(id) {
+                return Err(RdsError::InstanceAlreadyExists);
+            }
+            txn = txn.require_absent::<Instance>(id);
+            txn = txn.require_absent::<MemberName>(id);
+        }
+        pending.apply_now = !pending.is_empty() && (pending.apply_now || apply_now);
+        if pending.apply_now && pending.new_id.is_some() {
+            member.status = Status::Renaming;
+        }
+        member.pending = pending;
+        write(context, &found, member, txn).await
+    })
+    .await
+}
+
+fn require_version(params: &Params<'_>, version: &str) -> Result<()> {
+    match params.text("EngineVersion") {
+        Some(requested) if !matches_version(version, requested) => refused(
+            "The specified DB Instance is a member of a cluster. Modify engine version for the DB Cluster using the \
+             ModifyDbCluster API",
+        ),
+        _ => Ok(()),
+    }
+}
+
+/// `RebootDBInstance` of a cluster member: its engine restarts in place.
+pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
+    if context.params.flag("ForceFailover")? {
+        return refused(
+            "ForceFailover cannot be specified for DB instances of a DB cluster: use FailoverDBCluster.",
+        );
+    }
+    change(context, |found, member| {
+        if found.member.status != Status::Available {
+            return Err(RdsError::InvalidInstanceState(String::from(
+                "Instance cannot currently reboot due to an in-progress management operation.",
+            )));
+        }
+        require_running(found.cluster)?;
+        member.order = Some(MemberOrder::Reboot);
+        member.status = Status::Rebooting;
+        Ok(())
+    })
+    .await
+}
+
+fn require_available(found: &Found<'_>) -> Result<()> {
+    require_running(found.cluster)?;
+    if matches!(
+        found.member.status,
+        Status::Available | Status::Failed | Status::IncompatibleParameters
+    ) {
+        return Ok(());
+    }
+    Err(RdsError::InvalidInstanceState(String::from(
+        "Database instance is not in available state.",
+    )))
+}

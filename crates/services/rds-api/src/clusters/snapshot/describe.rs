@@ -1,0 +1,113 @@
+//! `DescribeDBClusterSnapshots`.
+
+use quorate_control::Stored;
+use quorate_rds::clusters::model::ClusterSnapshot;
+use quorate_rds::model::{Snapshot, cluster_named, reported_name};
+use quorate_wire::page::PageRequest;
+use quorate_wire::query::Params;
+use quorate_wire::xml::Element;
+
+use crate::clusters::cluster;
+use crate::clusters::multi_az;
+use crate::clusters::snapshot::read::id_of;
+use crate::clusters::snapshot::shape;
+use crate::filter::Filters;
+use crate::{Context, RdsError, Reply, Result, invalid};
+
+const FILTERS: [&str; 5] = [
+    "db-cluster-id",
+    "db-cluster-resource-id",
+    "db-cluster-snapshot-id",
+    "engine",
+    "snapshot-type",
+];
+
+/// The `SnapshotType` values that clients may filter by. Only automated and manual snapshots exist here.
+const TYPES: [&str; 5] = ["automated", "manual", "shared", "public", "awsbackup"];
+
+/// Reads and validates the `SnapshotType` by which the request filters snapshots.
+pub(crate) fn check_type<'a>(params: &Params<'a>) -> Result<Option<&'a str>> {
+    let kind = params.text("SnapshotType");
+    if let Some(unknown) = kind.filter(|kind| !TYPES.contains(kind)) {
+        return invalid(format!(
+            "Invalid snapshot type: {unknown}. Must be one of: {}",
+            TYPES.join(", ")
+        ));
+    }
+    Ok(kind)
+}
+
+/// `DescribeDBClusterSnapshots`.
+pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+    let params = &context.params;
+    let page = PageRequest::read(params)?;
+    let filters = Filters::read(params, &FILTERS)?;
+    let kind = check_type(params)?;
+    let of_cluster = params.text("DBClusterIdentifier");
+    let of_cluster = of_cluster.map(|name| cluster::id_of(context, name));
+    let resource_id = params.text("DbClusterResourceId");
+    let mut listed = all(context).await?;
+    if let Some(name) = params.text("DBClusterSnapshotIdentifier") {
+        let id = id_of(context, name);
+        listed.retain(|snapshot| snapshot.id == id);
+        if listed.is_empty() {
+            return Err(RdsError::ClusterSnapshotNotFound(name.to_owned()));
+        }
+    }
+    listed.retain(|snapshot| {
+        kind.is_none_or(|kind| kind == snapshot.kind)
+            && of_cluster.as_ref().is_none_or(|of| *of == snapshot.cluster)
+            && resource_id.is_none_or(|of| of.eq_ignore_ascii_case(&snapshot.cluster_resource_id))
+            && filters.pass(|name, value| match name {
+                "db-cluster-id" => snapshot.cluster == cluster::id_of(context, value),
+                "db-cluster-resource-id" => {
+                    snapshot.cluster_resource_id.eq_ignore_ascii_case(value)
+                }
+                "db-cluster-snapshot-id" => snapshot.id == id_of(context, value),
+                "engine" => snapshot.engine == value,
+                _ => value == snapshot.kind,
+            })
+    });
+    let page = page.cut(listed, |snapshot| snapshot.id.clone());
+    Ok(page.into_result("DBClusterSnapshots", |snapshot| snapshot.element))
+}
+
+/// A snapshot as the API shows it, with the attributes that filters match.
+struct SnapshotView {
+    id: String,
+    cluster: String,
+    cluster_resource_id: String,
+    kind: &'static str,
+    engine: String,
+    element: Element,
+}
+
+async fn all(context: &Context<'_>) -> Result<Vec<SnapshotView>> {
+    let of_aurora: Vec<Stored<ClusterSnapshot>> = context.list().await?;
+    let of_aurora = of_aurora
+        .into_iter()
+        .map(|Stored { id, record, .. }| SnapshotView {
+            element: shape::snapshot(context, &id, &record),
+            kind: record.kind(),
+            cluster: record.cluster,
+            cluster_resource_id: record.cluster_resource_id,
+            engine: record.settings.engine,
+            id,
+        });
+    let of_multi_az: Vec<Stored<Snapshot>> = context.list().await?;
+    let of_multi_az = of_multi_az
+        .into_iter()
+        .filter_map(|Stored { id, record, .. }| {
+            Some(SnapshotView {
+                element: multi_az::snapshot(context, &id, &record),
+                kind: record.kind(),
+                cluster: reported_name(&record.instance).to_owned(),
+                cluster_resource_id: record.instance_resource_id,
+                engine: record.settings.engine,
+                id: cluster_named(&id)?.to_owned(),
+            })
+        });
+    let mut all: Vec<SnapshotView> = of_aurora.chain(of_multi_az).collect();
+    all.sort_by(|a, b| a.id.cmp(&b.id));
+    Ok(all)
+}

@@ -1,0 +1,90 @@
+//! `DescribeEvents`.
+
+use quorate_base::UnixMillis;
+use quorate_control::Stored;
+use quorate_rds::model::{Event, EventCategory, EventSource};
+use quorate_wire::page::PageRequest;
+use quorate_wire::period::read_period;
+use quorate_wire::xml::Element;
+
+use crate::{Context, Reply, invalid, refused};
+
+/// The `SourceType` values that clients may filter by. Those for resources that Quorate lacks never match.
+const SOURCE_TYPES: [&str; 9] = [
+    "db-instance",
+    "db-parameter-group",
+    "db-security-group",
+    "db-snapshot",
+    "db-cluster",
+    "db-cluster-snapshot",
+    "custom-engine-version",
+    "db-proxy",
+    "blue-green-deployment",
+];
+
+/// `DescribeEvents`.
+pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+    let params = &context.params;
+    let page = PageRequest::read(params)?;
+    let period = read_period(params, UnixMillis::now())?;
+    let source_type = params.text("SourceType");
+    if let Some(unknown) = source_type.filter(|requested| !SOURCE_TYPES.contains(requested)) {
+        return invalid(format!("Invalid source type: {unknown}"));
+    }
+    let source_id = params.text("SourceIdentifier").map(str::to_ascii_lowercase);
+    if source_id.is_some() && source_type.is_none() {
+        return refused("SourceType must be specified when SourceIdentifier is specified");
+    }
+    let categories = params.list("EventCategories", "EventCategory");
+    let mut events: Vec<Stored<Event>> = context.list().await?;
+    events.retain(|Stored { record: event, .. }| {
+        let category = |c: &EventCategory| categories.contains(&category_word(*c));
+        period.contains(&event.at)
+            && source_type.is_none_or(|requested| requested == source_word(event.source))
+            && source_id
+                .as_ref()
+                .is_none_or(|requested| *requested == event.source_id)
+            && (categories.is_empty() || event.categories.iter().any(category))
+    });
+    let page = page.cut(events, |event| event.id.clone());
+    Ok(page.into_result("Events", |event| to_element(&event.record)))
+}
+
+fn to_element(event: &Event) -> Element {
+    Element::new("Event")
+        .field("SourceIdentifier", &event.source_id)
+        .field("SourceType", source_word(event.source))
+        .field("Message", &event.message)
+        .with(Element::list("EventCategories", &event.categories, |c| {
+            Element::text("EventCategory", category_word(*c))
+        }))
+        .field("Date", event.at)
+        .field("SourceArn", &event.source_arn)
+}
+
+pub(crate) fn source_word(source: EventSource) -> &'static str {
+    match source {
+        EventSource::DbInstance => "db-instance",
+        EventSource::DbParameterGroup => "db-parameter-group",
+        EventSource::DbCluster => "db-cluster",
+        EventSource::DbClusterSnapshot => "db-cluster-snapshot",
+        EventSource::DbSnapshot => "db-snapshot",
+    }
+}
+
+pub(crate) fn category_word(category: EventCategory) -> &'static str {
+    match category {
+        EventCategory::Backup => "backup",
+        EventCategory::Availability => "availability",
+        EventCategory::ConfigurationChange => "configuration change",
+        EventCategory::Creation => "creation",
+        EventCategory::Deletion => "deletion",
+        EventCategory::Failover => "failover",
+        EventCategory::Failure => "failure",
+        EventCategory::LowStorage => "low storage",
+        EventCategory::Maintenance => "maintenance",
+        EventCategory::Notification => "notification",
+        EventCategory::Recovery => "recovery",
+        EventCategory::ReadReplica => "read replica",
+    }
+}

@@ -1,0 +1,304 @@
+//! `CreateDBInstance`.
+
+use quorate_base::{UnixMillis, ZoneName};
+use quorate_control::{Endpoint, Txn, retry};
+use quorate_rds::clusters::model::MemberName;
+use quorate_rds::clusters::multi_az::endpoints;
+use quorate_rds::clusters::records::{member_endpoint_id, protocol_of};
+use quorate_rds::decide::upgrade::default_group;
+use quorate_rds::model::{
+    Instance, ParameterGroup, PasswordVerifier, Settings, StorageState, Tag, cluster_named,
+};
+use quorate_rds::offerings::{ApiEngine, Program, is_stand_in};
+use quorate_wire::query::Params;
+
+use crate::clusters::multi_az;
+use crate::clusters::parameter_group::{for_version, named};
+use crate::engines::Engines;
+use crate::instance::fleet::Fleet;
+use crate::instance::storage::{Storage, StorageType, check_threshold};
+use crate::instance::{check, shape, tokens, window};
+use crate::master_secret::NewSecret;
+use crate::parameter_group::{self};
+use crate::{
+    Context, RdsError, Reply, Result, identifier, option_group, ports, recorded, refused,
+    subnet_group,
+};
+
+/// `CreateDBInstance`.
+pub(crate) async fn create(context: &Context<'_>) -> Reply {
+    let params = &context.params;
+    let id = context.record_id(identifier::new_id(params, "DBInstanceIdentifier")?);
+    let tags = context.tags()?;
+    let (settings, secret) = settings(context).await?;
+    let instance = Instance {
+        storage: StorageState::of_new(),
+        ..intent(context, &id, settings, tags, None).await?
+    };
+    let with_secret = || NewSecret::insert(secret.as_ref(), Txn::new());
+    retry(|| insert(context, &id, &instance, with_secret())).await
+}
+
+/// Reads all instances and clusters, and refuses an identifier that is already in use.
+async fn fleet_without(context: &Context<'_>, id: &str) -> Result<Fleet> {
+    let fleet = Fleet::read(context).await?;
+    if fleet.is_taken(id) {
+        return Err(RdsError::InstanceAlreadyExists);
+    }
+    Ok(fleet)
+}
+
+/// The record of an instance that is to be made, with addresses reserved for its endpoints.
+pub(crate) async fn intent(
+    context: &Context<'_>,
+    id: &str,
+    settings: Settings,
+    tags: Vec<Tag>,
+    source: Option<String>,
+) -> Result<Instance> {
+    fleet_without(context, id).await?;
+    let endpoint = context.reserve_port(settings.port_asked)?;
+    let cluster = cluster_named(id).map(|name| multi_az::form(context, name, settings.port_asked));
+    let kind = if cluster.is_some() { "cluster" } else { "db" };
+    let resource_id = quorate_rds::model::resource_id(kind);
+    Ok(Instance {
+        source,
+        tags,
+        cluster: cluster.transpose()?,
+        ..Instance::new(resource_id, UnixMillis::now(), settings, endpoint)
+    })
+}
+
+/// Writes the instance with its endpoint, and describes it.
+pub(crate) async fn insert(
+    context: &Context<'_>,
+    id: &str,
+    instance: &Instance,
+    txn: Txn,
+) -> Reply {
+    if instance.settings.storage_encrypted
+        && let Some(why) = quorate_folders::refusal(context.catalog().view())?
+    {
+        return crate::error::refused(why);
+    }
+    let fleet = fleet_without(context, id).await?;
+    let txn = hold_groups(context, txn, &instance.settings).await?;
+    let protocol = protocol_of(&instance.settings.engine_version);
+    let endpoint = Endpoint::without_targets(instance.endpoint, protocol);
+    let mut endpoints = endpoints(id, instance);
+    endpoints.insert(member_endpoint_id(id), endpoint);
+    let mut txn = txn.insert(id, instance).require_absent::<MemberName>(id);
+    for (endpoint_id, endpoint) in &endpoints {
+        txn = txn.insert(endpoint_id, endpoint);
+    }
+    if let (Some(form), Some(cluster)) = (&instance.cluster, cluster_named(id)) {
+        txn = multi_az::claim_names(txn, cluster, &instance.resource_id, form);
+    }
+    let addresses = endpoints
+        .iter()
+        .map(|(id, endpoint)| (id.as_str(), endpoint.at));
+    let txn = ports::claim_new(context, txn, addresses).await?;
+    context.commit(txn).await?;
+    let fleet = fleet.with(id, instance.clone());
+    Ok(vec![shape::db_instance(context, &fleet, id, instance)])
+}
+
+/// Rewrites the records of the groups that the settings refer to, unchanged, so that a concurrent deletion of a group conflicts.
+async fn hold_groups(context: &Context<'_>, txn: Txn, settings: &Settings) -> Result<Txn> {
+    let (_, _, subnets) = subnet_group::find(context, &settings.subnet_group).await?;
+    let txn = option_group::hold(context, txn, settings.option_group.as_ref()).await?;
+    hold_parameter_group(context, txn.hold(&subnets), &settings.parameter_group).await
+}
+
+/// Rewrites the parameter group of an instance or Multi-AZ DB cluster unchanged, so that its concurrent deletion conflicts.
+pub(crate) async fn hold_parameter_group(
+    context: &Context<'_>,
+    txn: Txn,
+    name: &str,
+) -> Result<Txn> {
+    if context.of_cluster {
+        return Ok(txn.hold(&named(context, name).await?.stored));
+    }
+    let group = parameter_group::find::<ParameterGroup>(context, name).await?;
+    Ok(txn.hold(&group.stored))
+}
+
+/// The name under which a parameter group is kept, if it fits an instance or Multi-AZ DB cluster of this engine and version.
+pub(crate) async fn parameter_group_for(
+    context: &Context<'_>,
+    name: &str,
+    engine: &str,
+    version: &str,
+) -> Result<String> {
+    if context.of_cluster {
+        return Ok(for_version(context, name, engine, version).await?.name);
+    }
+    let group = parameter_group::find::<ParameterGroup>(context, name).await?;
+    Ok(group.for_version(context, engine, version).await?.name)
+}
+
+/// Reads and validates all settings in a request for a new instance.
+async fn settings(context: &Context<'_>) -> Result<(Settings, Option<NewSecret>)> {
+    let params = &context.params;
+    let engine = check::engine(params.required("Engine")?)?;
+    let name = engine.name();
+    params.required("DBInstanceClass")?;
+    let engines = Engines::read(context).await?;
+    let (engine_version, version_asked) = version(context, &engines, engine).await?;
+    let program = Program::of_version(&engine_version);
+    check::license(params, &engine_version)?;
+    let master = master(context, program, context.secret_kind())?;
+    let db_name = params.text("DBName");
+    db_name
+        .map(|name| check::db_name(program, name))
+        .transpose()?;
+    let storage = storage(params)?;
+    let place = place(context, &engines, &engine_version).await?;
+    let default_group = default_group(name, &engine_version);
+    let group = params.text_or("DBParameterGroupName", &default_group);
+    let parameter_group = parameter_group_for(context, group, name, &engine_version).await?;
+    let option_group = option_group::requested(context, name, &engine_version, None).await?;
+    tokens::check(context, &engine_version).await?;
+    let mut settings = Settings {
+        has_later_defaults: true,
+        engine: name.to_owned(),
+        version_asked,
+        engine_version,
+        allocated_storage_gib: storage.size_gib,
+        storage_type: storage.kind.as_str().to_owned(),
+        iops: storage.iops,
+        max_allocated_storage_gib: storage.size_max_gib,
+        multi_az: place.multi_az,
+        zone: place.zone,
+        db_name: db_name.map(str::to_owned),
+        master_username: master.username,
+        master_verifier: master.verifier,
+        master_password_at: None,
+        parameter_group,
+        option_group,
+        subnet_group: place.subnet_group,
+        port_asked: check::port(params, "Port")?.unwrap_or(program.port_default()),
+        master_secret: master.secret.as_ref().map(|secret| secret.id.clone()),
+        ..Settings::default()
+    };
+    context
+        .instance_members()
+        .create(&context.request, &mut settings)?;
+    window::change(context, &mut settings)?;
+    recorded::change(context, name, &mut settings.recorded)?;
+    Ok((settings, master.secret))
+}
+
+/// The version that a new instance runs, and the one that users are told in its place.
+///
+/// AWS's patch level of MySQL is often newer than the hosts'. An older MySQL is closer to it than MariaDB is, so MariaDB stands in
+/// only where no MySQL of the series can serve the request.
+async fn version(
+    context: &Context<'_>,
+    engines: &Engines,
+    engine: ApiEngine,
+) -> Result<(String, Option<String>)> {
+    let requested = context.params.text("EngineVersion");
+    let resolved = engines.resolve(context, engine, requested)?;
+    let reported = engines.reported_version(engine, &resolved, requested);
+    if is_stand_in(&resolved) && reported.is_some() {
+        for own in engines.mysql_of_series(&resolved) {
+            // Ignore why this MySQL version cannot serve the request. The reason either does not apply to the MariaDB fallback, or
+            // is reported for MariaDB later.
+            let serves = place(context, engines, own).await.is_ok()
+                && tokens::check(context, own).await.is_ok()
+                && option_group::requested(context, engine.name(), own, None)
+                    .await
+                    .is_ok();
+            if serves {
+                return Ok((own.to_owned(), reported));
+            }
+        }
+    }
+    Ok((resolved, reported))
+}
+
+/// A new instance's placement: subnet group, Multi-AZ and zone.
+struct Place {
+    subnet_group: String,
+    multi_az: bool,
+    zone: Option<ZoneName>,
+}
+
+/// Chooses a new instance's placement, and checks that its zones, its subnet group and the hosts are compatible.
+async fn place(context: &Context<'_>, engines: &Engines, engine_version: &str) -> Result<Place> {
+    let params = &context.params;
+    let group_name = params.text_or("DBSubnetGroupName", subnet_group::DEFAULT_GROUP);
+    let (subnet_group, group, _) = subnet_group::find(context, group_name).await?;
+    let multi_az = params.flag("MultiAZ")?;
+    let zone = params
+        .text("AvailabilityZone")
+        .map(|text| check::zone(context, &group, text))
+        .transpose()?;
+    if multi_az && zone.is_some() {
+        return refused(
+            "Requesting a specific availability zone is not valid for Multi-AZ instances.",
+        );
+    }
+    engines.check_capacity(context, engine_version, zone.as_ref(), multi_az)?;
+    Ok(Place {
+        subnet_group,
+        multi_az,
+        zone,
+    })
+}
+
+/// The master user of a new instance or cluster.
+pub(crate) struct Master {
+    pub(crate) username: String,
+    pub(crate) verifier: PasswordVerifier,
+    /// The master password's secret, if RDS manages it.
+    pub(crate) secret: Option<NewSecret>,
+}
+
+/// Reads and validates the master user's name and password for a new instance or cluster. `kind` is `db` or `cluster`.
+pub(crate) fn master(context: &Context<'_>, program: Program, kind: &str) -> Result<Master> {
+    let params = &context.params;
+    let username = given(params, "MasterUsername")?;
+    check::master_username(program, username)?;
+    let secret = NewSecret::requested(context, kind, username)?;
+    let verifier = if let Some(secret) = &secret {
+        secret.verifier(program)
+    } else {
+        let password = given(params, "MasterUserPassword")?;
+        check::password(password)?;
+        program.verifier(password)
+    };
+    Ok(Master {
+        username: username.to_owned(),
+        verifier,
+        secret,
+    })
+}
+
+fn storage(params: &Params<'_>) -> Result<Storage> {
+    let iops = check::iops(params)?;
+    let kind = match params.text("StorageType") {
+        Some(text) => StorageType::parse(text)?,
+        None if iops.is_some() => StorageType::Io1,
+        None => StorageType::Gp2,
+    };
+    given(params, "AllocatedStorage")?;
+    let storage = Storage {
+        kind,
+        size_gib: check::amount(params, "AllocatedStorage")?.unwrap_or_default(),
+        iops,
+        size_max_gib: check::amount(params, "MaxAllocatedStorage")?,
+    };
+    check_threshold(storage.size_gib, storage.size_max_gib)?;
+    storage.checked()
+}
+
+/// Reads a request parameter that is optional in AWS's service model, but required for this engine.
+fn given<'a>(params: &Params<'a>, name: &str) -> Result<&'a str> {
+    params.text(name).ok_or_else(|| {
+        RdsError::InvalidValue(format!(
+            "The parameter {name} must be provided and must not be blank."
+        ))
+    })
+}

@@ -1,0 +1,143 @@
+//! `DescribeDBLogFiles` and `DownloadDBLogFilePortion`: the node that runs the engine has the files.
+
+use quorate_base::{NodeId, UnixMillis};
+use quorate_control::Stored;
+use quorate_rds::clusters::model::{Cluster, MemberName};
+use quorate_rds::logs::{
+    LogAnswer, LogFile, LogMark, LogOwner, LogPiece, LogPosition, LogQuestion,
+};
+use quorate_rds::model::Instance;
+use quorate_wire::page::PageRequest;
+use quorate_wire::xml::Element;
+
+use crate::filter::Filters;
+use crate::instance::fleet::id_of;
+use crate::{Context, RdsError, Reply, Result};
+
+/// `DescribeDBLogFiles`.
+pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+    let params = &context.params;
+    let page = PageRequest::read(params)?;
+    Filters::read(params, &[])?;
+    let contains = params.text("FilenameContains").unwrap_or_default();
+    let number = |name| -> Result<Option<u64>> {
+        let requested = params.integer(name)?;
+        Ok(requested.and_then(|requested| u64::try_from(requested).ok()))
+    };
+    let since = number("FileLastWritten")?.map(UnixMillis);
+    let larger_than = number("FileSize")?;
+    let mut files = match ask(context, None).await? {
+        LogAnswer::Files(files) => files,
+        LogAnswer::Piece { .. } | LogAnswer::NoSuchFile => Vec::new(),
+    };
+    files.retain(|file| {
+        file.name.contains(contains)
+            && since.is_none_or(|since| file.written >= since)
+            && larger_than.is_none_or(|bytes| file.bytes > bytes)
+    });
+    let page = page.cut(files, |file| file.name.clone());
+    Ok(page.into_result("DescribeDBLogFiles", to_element))
+}
+
+fn to_element(file: LogFile) -> Element {
+    Element::new("DescribeDBLogFilesDetails")
+        .field("LogFileName", file.name)
+        .field("LastWritten", file.written.0)
+        .field("Size", file.bytes)
+}
+
+/// `DownloadDBLogFilePortion`.
+pub(crate) async fn download(context: &Context<'_>) -> Reply {
+    let params = &context.params;
+    let name = params.required("LogFileName")?;
+    let piece = LogPiece {
+        file: name.to_owned(),
+        at: params
+            .text("Marker")
+            .map_or(Ok(LogPosition::Latest), read_marker)?,
+        lines_max: params.integer("NumberOfLines")?.map(lines).transpose()?,
+    };
+    match ask(context, Some(piece)).await? {
+        LogAnswer::Piece { text, end, more } => Ok(vec![
+            Element::text("LogFileData", text),
+            Element::text("Marker", format!("{}:{}", end.log, end.at)),
+            Element::text("AdditionalDataPending", more),
+        ]),
+        LogAnswer::Files(_) | LogAnswer::NoSuchFile => {
+            Err(RdsError::LogFileNotFound(name.to_owned()))
+        }
+    }
+}
+
+fn lines(requested: i64) -> Result<u32> {
+    let lines = u32::try_from(requested).ok().filter(|lines| *lines > 0);
+    lines.ok_or_else(|| {
+        RdsError::InvalidValue(format!(
+            "Invalid value {requested} for NumberOfLines. Must be a positive number."
+        ))
+    })
+}
+
+/// Parses the `Marker` of a log download: `0` for the beginning, else the log's id and an offset, as in `17:13387550`.
+fn read_marker(text: &str) -> Result<LogPosition> {
+    if text == "0" {
+        return Ok(LogPosition::Beginning);
+    }
+    let mark = || {
+        let (log, at) = text.split_once(':')?;
+        Some(LogMark {
+            log: log.parse().ok()?,
+            at: at.parse().ok()?,
+        })
+    };
+    mark().map(LogPosition::After).ok_or_else(|| {
+        RdsError::InvalidValue(String::from(
+            "The request has an invalid Marker. It must be 0 or the Marker of an earlier response.",
+        ))
+    })
+}
+
+/// Asks the node that has the logs. An instance that is on no node yet has none.
+async fn ask(context: &Context<'_>, piece: Option<LogPiece>) -> Result<LogAnswer> {
+    let name = context.params.required("DBInstanceIdentifier")?;
+    let id = id_of(context, name);
+    let found = find(context, &id).await?;
+    let (node, owner) = found.ok_or_else(|| RdsError::InstanceNotFound(name.to_owned()))?;
+    let Some(node) = node else {
+        return Ok(match piece {
+            Some(_) => LogAnswer::NoSuchFile,
+            None => LogAnswer::Files(Vec::new()),
+        });
+    };
+    let question = LogQuestion { owner, piece };
+    let reply = context.region.logs.ask(&node, question).await;
+    reply.map_err(|why| {
+        RdsError::NodeOutOfReach(format!(
+            "The log files of DB instance {id} cannot be fetched from node {node}: {why}"
+        ))
+    })
+}
+
+async fn find(context: &Context<'_>, id: &str) -> Result<Option<(Option<NodeId>, LogOwner)>> {
+    if let Some(found) = context.read::<Instance>(id).await? {
+        let owner = LogOwner::Instance(found.record.resource_id);
+        return Ok(Some((found.record.topology.primary, owner)));
+    }
+    let Some(known) = context.read::<MemberName>(id).await? else {
+        return Ok(None);
+    };
+    let instances: Vec<Stored<Instance>> = context.list().await?;
+    let is_owner = |i: &&Stored<Instance>| i.record.resource_id == known.record.cluster;
+    if let Some(Stored { record, .. }) = instances.iter().find(is_owner) {
+        let zone = record.cluster.as_ref().and_then(|form| form.zone_of(id));
+        let mut nodes = record.topology.members.keys();
+        let node = nodes.find(|node| zone == Some(&node.zone()));
+        let owner = LogOwner::Instance(record.resource_id.clone());
+        return Ok(Some((node.cloned(), owner)));
+    }
+    let clusters = context.list::<Cluster>().await?;
+    let mut clusters = clusters.into_iter().map(|cluster| cluster.record);
+    let cluster = clusters.find(|cluster| cluster.resource_id == known.record.cluster);
+    let member = cluster.and_then(|mut cluster| cluster.members.remove(id));
+    Ok(member.map(|member| (member.node, LogOwner::ClusterMember(member.resource_id))))
+}

@@ -1,0 +1,50 @@
+//! `RestoreDBInstanceToPointInTime`: a snapshot from before the restore time, and the log from there on.
+
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn, retry};
+use quorate_rds::model::{Instance, InstanceBackup, Settings, Snapshot};
+
+use crate::instance::create::{insert, intent};
+use crate::snapshot::restore::settings;
+use crate::{Context, RdsError, Reply, backup, identifier, restore_time};
+
+/// `RestoreDBInstanceToPointInTime`. The master user's password is that of the time, unless the API has set another since.
+pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
+    const NAME: &str = "TargetDBInstanceIdentifier";
+    let params = &context.params;
+    let to = restore_time::requested(params, "RestoreTime")?;
+    let id = context.record_id(identifier::new_id(params, NAME)?);
+    let tags = context.tags()?;
+    let (source, restore) = backup::source(context, to).await?;
+    let settings = settings(context, &source.settings).await?;
+    let instance = Instance {
+        restore: Some(restore),
+        ..intent(context, &id, settings, tags, None).await?
+    };
+    retry(|| async {
+        let (now, restore) = backup::source(context, to).await?;
+        let base: Option<Stored<Snapshot>> = context.read(&restore.snapshot).await?;
+        let base = base.ok_or_else(|| RdsError::SnapshotNotFound(restore.snapshot.clone()))?;
+        let log = context.read::<InstanceBackup>(&now.resource_id).await?;
+        let log = log.ok_or_else(|| RdsError::AutomatedBackupNotFound(now.id.clone()))?;
+        let time = to.or(log.record.chains.last().map(|chain| chain.until));
+        let verifier = instance.settings.master_verifier.fingerprint();
+        let has_password = verifier == now.settings.master_verifier.fingerprint()
+            && !has_later_password(&now.settings, &base.record, time);
+        let instance = Instance {
+            restore: Some(restore),
+            credentials_applied: has_password.then_some(verifier),
+            ..instance.clone()
+        };
+        insert(context, &id, &instance, Txn::new().hold(&base).hold(&log)).await
+    })
+    .await
+}
+
+/// Whether the API has set the master password since `time`. Earlier versions did not record when, but the base snapshot tells whether.
+fn has_later_password(source: &Settings, base: &Snapshot, time: Option<UnixMillis>) -> bool {
+    match source.master_password_at {
+        Some(at) => Some(at) >= time,
+        None => source.master_verifier.fingerprint() != base.settings.master_verifier.fingerprint(),
+    }
+}

@@ -1,0 +1,94 @@
+//! Hosts, DB instances and controller snapshots for tests, here and in the crates above.
+
+use std::collections::BTreeMap;
+
+use quorate_base::{AccountId, Epoch, UnixMillis};
+use quorate_control::{Catalog, Observations, Roster, Session, Sessions};
+
+use crate::clusters::fixture::node;
+use crate::controller::{ControllerConfig, World};
+use crate::decide::storage::GrowthRules;
+use crate::events::ResourceOwner;
+use crate::model::{EngineVersion, Host, Instance, Member, MemberState, Status};
+
+/// A host with these versions of PostgreSQL.
+#[must_use]
+pub fn host(versions: &[&str]) -> Host {
+    let engine = |version: &&str| EngineVersion {
+        engine: String::from("postgres"),
+        version: (*version).to_owned(),
+    };
+    Host {
+        engines: versions.iter().map(engine).collect(),
+        volumes_refused: None,
+        knows_serverless: true,
+        knows_migrations: true,
+        knows_switchovers: true,
+        reads_packs: true,
+        prepares_snapshots: true,
+        describes_engines: true,
+        missing_libraries: BTreeMap::new(),
+        without_tokens: BTreeMap::new(),
+        without_aurora_tables: BTreeMap::new(),
+    }
+}
+
+/// Updates a new instance's record as the controller and the agents would, so that it is available with its primary in zone `a`.
+pub fn make_available(instance: &mut Instance) {
+    instance.status = Status::Available;
+    instance.topology.serving = Some(Epoch::FIRST);
+    instance.topology.primary = Some(node('a'));
+    let zones = if instance.settings.multi_az {
+        "ab"
+    } else {
+        "a"
+    };
+    for zone in zones.chars() {
+        let member = Member {
+            behind: None,
+            state: MemberState::Running,
+            address: None,
+            incarnation: 0,
+            since: UnixMillis(0),
+        };
+        instance.topology.members.insert(node(zone), member);
+    }
+}
+
+/// The session of a zone's node, which is alive and has reported nothing.
+#[must_use]
+pub fn live_session(zone: char) -> Session {
+    Session {
+        node: node(zone),
+        alive: true,
+        ended_ms: None,
+        silent_ms: Some(0),
+        observed: Observations::default(),
+    }
+}
+
+/// The controller's snapshot of a region with these sessions.
+///
+/// # Panics
+/// If the catalog has a malformed record.
+#[must_use]
+pub fn poll_catalog(catalog: &Catalog, sessions: Vec<Session>) -> World {
+    let config = ControllerConfig {
+        owner: ResourceOwner {
+            region: "us-east-1".parse().expect("it names a region"),
+            account: AccountId::default(),
+        },
+        standby_replace_after_ms: 60_000,
+        backup_trial_every_ms: 86_400_000,
+        storage_gib_bytes: 1 << 30,
+        storage_growth: GrowthRules::default(),
+    };
+    let sessions = Sessions {
+        leader: node('a'),
+        term: 1,
+        sessions,
+    };
+    let view = catalog.view();
+    let roster = Roster::new(view, sessions, BTreeMap::new()).expect("the records are well formed");
+    World::poll(view, roster, &config).expect("the records are well formed")
+}
